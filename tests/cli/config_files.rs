@@ -21,6 +21,13 @@ fn each_labelled_workflow_gets_its_answer() {
 }
 
 #[test]
+fn the_mistakes_in_shipped_workflows_are_expected_ones() {
+    let output = joinder(&["lint", "workflows"]);
+
+    assert!(output.status.success(), "{}", stderr_of(&output));
+}
+
+#[test]
 fn the_carets_stay_below_their_text_behind_a_masked_secret() {
     let key = "aaaa1111".repeat(8);
     let join = "apiVersion: kubeadm.k8s.io/v1beta4\nkind: JoinConfiguration";

@@ -9,6 +9,7 @@ mod assertions;
 mod clashes;
 mod clock;
 mod commands;
+mod config_files;
 mod docker_errors;
 #[path = "../common/docker_responses.rs"]
 mod docker_responses;

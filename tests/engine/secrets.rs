@@ -27,7 +27,7 @@ tasks:
 "#;
 
 /// The event that begins a case's record. The rig does not publish it, but a replay needs it.
-fn case_started(plan: &Plan) -> Event {
+pub(crate) fn case_started(plan: &Plan) -> Event {
     let recorded = CasePlan {
         cluster: "one".into(),
         max_learners: 1,

@@ -81,10 +81,14 @@ pub(super) fn machines_in_list(list: &str) -> impl Iterator<Item = WrittenHost> 
 }
 
 fn machine_of_url(url: &str) -> Option<WrittenHost> {
+    host_of_url(url).filter(|host| !host.is_local_or_service())
+}
+
+pub(super) fn host_of_url(url: &str) -> Option<WrittenHost> {
     let without_scheme = url.split_once("://").map_or(url, |(_scheme, rest)| rest);
     let endpoint = without_scheme.trim().split('/').next()?;
 
     let host = WrittenHost::of_endpoint(endpoint);
     let has_host = !host.to_string().is_empty();
-    (has_host && !host.is_local_or_service()).then_some(host)
+    has_host.then_some(host)
 }

@@ -313,7 +313,7 @@ impl<'a> AddressMap<'a> {
     pub(super) fn add_to_report(&self, report: &mut ConfigReport) {
         for host in &self.hosts {
             let machine = &self.machines[host];
-            report.changes.push(Change {
+            report.addresses.push(Change {
                 subject: machine.describe(),
                 in_file: host.to_string(),
                 in_cluster: self.address_or_name_of(host, machine),

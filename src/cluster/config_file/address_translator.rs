@@ -57,11 +57,7 @@ impl<'a> AddressTranslator<'a> {
         for document in documents {
             *document = self.translate_document(document);
         }
-
-        // The addresses go to the top of the report, before the changed settings that it already has.
-        let earlier_changes = std::mem::take(&mut report.changes);
         self.addresses.add_to_report(report);
-        report.changes.extend(earlier_changes);
     }
 
     /// Returns a copy of a document with the test cluster's addresses and host names.

@@ -3,16 +3,23 @@
 use std::cmp::Ordering;
 use std::path::PathBuf;
 
+use joinder_model::event::{ConfigAdaptation, MissingFile};
 use joinder_model::workflow::limits::MAX_PROBLEMS;
 
 /// How a file has become the configuration of a test cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ConfigReport {
     pub file: PathBuf,
+    /// The addresses and host names that were replaced.
+    pub addresses: Vec<Change>,
+    /// The other settings that were replaced or left out.
     pub changes: Vec<Change>,
+    pub missing_files: Vec<MissingFile>,
     /// Whether the cluster has its version of Kubernetes from the file.
     pub has_chosen_version: bool,
     pub warnings: Vec<String>,
+    /// Those of the warnings that are about something that kubeadm refuses.
+    pub refusals: Vec<String>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -25,6 +32,70 @@ pub struct Change {
 }
 
 impl ConfigReport {
+    /// What the record of a run keeps: the names of the changed settings, without their values.
+    pub fn to_record(&self) -> ConfigAdaptation {
+        let mut settings = Vec::new();
+        if !self.addresses.is_empty() {
+            settings.push("addresses and host names".to_owned());
+        }
+        for change in &self.changes {
+            if !settings.contains(&change.subject) {
+                settings.push(change.subject.clone());
+            }
+        }
+
+        ConfigAdaptation {
+            file: self.file.display().to_string(),
+            settings,
+            missing_files: self.missing_files.clone(),
+        }
+    }
+
+    /// The refusals as they are printed, each with its `error:`. `None` if there are none.
+    pub fn refusals_as_errors(&self) -> Option<String> {
+        let errors: Vec<String> = self
+            .refusals
+            .iter()
+            .map(|refusal| format!("error: {refusal}"))
+            .collect();
+        (!errors.is_empty()).then(|| errors.join("\n\n"))
+    }
+
+    /// Records that the test cluster does not have a setting of the file.
+    pub(super) fn add_omission(&mut self, subject: impl Into<String>) {
+        self.add_replacement(subject, "set", "left out");
+    }
+
+    /// Records that a `setting` is left out, because the nodes lack the file at `path`.
+    pub(super) fn add_missing_file(&mut self, path: &str, setting: &str) {
+        self.add_omission(setting);
+
+        let setting = setting.to_owned();
+        match self.missing_files.iter_mut().find(|file| file.path == path) {
+            Some(file) if file.settings.contains(&setting) => {}
+            Some(file) => file.settings.push(setting),
+            None => self.missing_files.push(MissingFile {
+                path: path.to_owned(),
+                settings: vec![setting],
+            }),
+        }
+    }
+
+    pub(super) fn warn_of_missing_files(&mut self) {
+        for file in self.missing_files.clone() {
+            self.warn(&file.describe());
+        }
+    }
+
+    pub(super) fn warn_of_refusal(&mut self, warning: &str) {
+        self.warn(warning);
+
+        let refusal = format!("{}: {warning}", self.file.display());
+        if !self.refusals.contains(&refusal) {
+            self.refusals.push(refusal);
+        }
+    }
+
     /// Records that `subject` has another value in the test cluster than in the file. Equal values and repeated changes
     /// are left out.
     pub(super) fn add_replacement(

@@ -71,13 +71,15 @@ pub(super) fn read_cluster_api(
         return (ClusterSpec::default(), Vec::new());
     };
     for other in other_specs {
-        reader.warn(
+        reader.leave_out(
+            "further control planes",
             other.position,
             "this is ignored: only the first control plane in a file is used",
         );
     }
     for template in objects_of_kind(roots, "KubeadmConfigTemplate") {
-        reader.warn(
+        reader.leave_out(
+            "KubeadmConfigTemplate",
             position_at(template, "/kind"),
             "the configuration of workers is ignored",
         );
@@ -123,7 +125,11 @@ fn warn_of_class_patches(roots: &[YamlNode], reader: &mut Reader) {
                 "these patches are ignored: {}; to test them, use the output of `kubectl get kubeadmcontrolplane -o yaml`",
                 names.join(", ")
             );
-            reader.warn(position_at(spec, "/patches"), message);
+            reader.leave_out(
+                "the patches of the ClusterClass",
+                position_at(spec, "/patches"),
+                message,
+            );
         }
     }
 }
@@ -241,7 +247,8 @@ fn read_sections(config: &YamlNode, reader: &mut Reader) -> Vec<Document> {
         } else if let Some(meant) = correct_misspelled_key(key) {
             reader.warn_of_unknown_key(entry, Some(format!("did you mean `{meant}`?")));
         } else if !entry.node.entries().is_empty() || !items_of(config, key).is_empty() {
-            reader.warn(
+            reader.leave_out(
+                key,
                 entry.key_position,
                 format!("`{key}` is ignored: test nodes only get kubeadm's configuration"),
             );
@@ -346,7 +353,8 @@ fn check_setting_is_filled(name: &str, node: &YamlNode, reader: &mut Reader) -> 
         } else {
             format!("`{name}`")
         };
-        reader.warn(
+        reader.leave_out(
+            "values that a machine fills in",
             node.position,
             format!("{subject} is left out, because only a real machine can fill in its value"),
         );
@@ -360,7 +368,7 @@ fn check_is_filled(node: &YamlNode, reader: &mut Reader) -> bool {
 
     // Each machine fills in `{{ local_hostname }}` or `$${NAME}` for itself.
     if text.contains("${") && !text.contains("$${") {
-        reader.warn(node.position, "this is left out, because it has a variable; `clusterctl generate yaml` fills those in");
+        reader.leave_out("values with variables", node.position, "this is left out, because it has a variable; `clusterctl generate yaml` fills those in");
     }
     !has_template(text)
 }

@@ -59,7 +59,8 @@ fn warn_of_different_secrets(init: &Document, join: &Document, reader: &mut Read
             && !init_tokens.is_empty()
             && !init_tokens.contains(&token)
         {
-            reader.warn(join.position(pointer), "this token differs from those of the InitConfiguration, so the join fails unless you have created it since; the test cluster's tokens match");
+            let note = reader.replacement_note("the test cluster's tokens match");
+            reader.warn(join.position(pointer), format!("this token differs from those of the InitConfiguration, so the join fails unless you have created it since{note}"));
         }
     }
 
@@ -67,7 +68,8 @@ fn warn_of_different_secrets(init: &Document, join: &Document, reader: &mut Read
         && let Some(join_key) = join.text(JOIN_CERTIFICATE_KEY)
         && !init_key.eq_ignore_ascii_case(join_key)
     {
-        reader.warn(join.position(JOIN_CERTIFICATE_KEY), "this key differs from that of the InitConfiguration, so the join fails unless you have uploaded the certificates again; the test cluster's keys match");
+        let note = reader.replacement_note("the test cluster's keys match");
+        reader.warn(join.position(JOIN_CERTIFICATE_KEY), format!("this key differs from that of the InitConfiguration, so the join fails unless you have uploaded the certificates again{note}"));
     }
 }
 
@@ -113,8 +115,11 @@ fn warn_of_machines_in_subnet(documents: &[Document], key: &str, reader: &mut Re
     for subnet in subnets.filter_map(|subnet| subnet.trim().parse::<IpNet>().ok()) {
         let mut addresses = documents.iter().flat_map(machine_addresses);
         if let Some(address) = addresses.find(|address| subnet.contains(address)) {
+            let note = reader.replacement_note(
+                "the test cluster does not show this, because its nodes have other addresses",
+            );
             reader.warn(cluster.position(&pointer), format!(
-                "`{key}` contains {address}, the address of a node or of the endpoint, so traffic to it can be misrouted; the test cluster does not show this, because its nodes have other addresses"
+                "`{key}` contains {address}, the address of a node or of the endpoint, so traffic to it can be misrouted{note}"
             ));
         }
     }

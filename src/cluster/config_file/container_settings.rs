@@ -148,6 +148,7 @@ fn adapt_cluster(document: &mut Document, report: &mut ConfigReport) {
     if let Some(flags) = document.flags_mut(API_SERVER_FLAGS)
         && remove_flag_item(flags, ADMISSION_PLUGINS_FLAG, "AlwaysPullImages")
     {
+        report.add_omission("AlwaysPullImages");
         report.warn("the admission plugin AlwaysPullImages is left out, because test nodes get their images without a registry");
     }
 }
@@ -160,6 +161,11 @@ pub(super) fn adapt_etcd(
 ) {
     let was_external = remove_value(&mut document.value, "/etcd/external").is_some();
     if was_external {
+        for name in EXTERNAL_ETCD_FLAGS {
+            if document.flag(API_SERVER_FLAGS, name).is_some() {
+                report.add_omission(format!("--{name}"));
+            }
+        }
         document.remove_flags(API_SERVER_FLAGS, &EXTERNAL_ETCD_FLAGS);
     }
 
@@ -168,14 +174,13 @@ pub(super) fn adapt_etcd(
         if was_external || was_stacked {
             let original = if was_external { "external" } else { "stacked" };
             report.add_replacement(
-                "etcd",
+                "etcd's machines",
                 original,
                 format!("external, on {}", placement.as_str()),
             );
         }
     } else if was_external {
-        report.add_replacement("etcd", "external", "stacked");
-        report.warn("the test cluster has no external etcd, so its joins also add etcd members; to keep etcd external, add `--etcd-on own-nodes`");
+        report.add_replacement("etcd's machines", "external", "the workflow's external one");
     }
 }
 

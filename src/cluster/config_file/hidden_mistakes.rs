@@ -158,9 +158,10 @@ fn warn_of_unknown_cgroup_driver(document: &Document, reader: &mut Reader) {
     if let Some(driver) = document.text("/cgroupDriver")
         && !matches!(driver, "systemd" | "cgroupfs")
     {
+        let note = reader.replacement_note("the test cluster has its own value");
         reader.warn_of_refusal(
             document.position("/cgroupDriver"),
-            "the kubelet only knows `systemd` and `cgroupfs`; the test cluster has its own value",
+            format!("the kubelet only knows `systemd` and `cgroupfs`{note}"),
         );
     }
 }
@@ -169,15 +170,23 @@ fn warn_of_unusable_node_address(document: &Document, reader: &mut Reader) {
     let pointer = document.advertise_address_pointer();
     let address = document.text(pointer).unwrap_or_default();
     if address == EXAMPLE_ADDRESS {
-        reader.warn_of_refusal(document.position(pointer), "this is kubeadm's example address, on which etcd cannot listen; the test node has a real one");
+        let note = reader.replacement_note("the test node has a real one");
+        reader.warn_of_refusal(
+            document.position(pointer),
+            format!("this is kubeadm's example address, on which etcd cannot listen{note}"),
+        );
     } else if address
         .parse()
         .is_ok_and(|address: IpAddr| address.is_loopback())
     {
-        reader.warn(document.position(pointer), "kubeadm refuses a loopback address unless `lo` also has a global one; the test node advertises its own address");
+        let note = reader.replacement_note("the test node advertises its own address");
+        reader.warn(
+            document.position(pointer),
+            format!("kubeadm refuses a loopback address unless `lo` also has a global one{note}"),
+        );
     }
 
-    if has_conflicting_node_addresses(document) {
+    if !reader.is_inline && has_conflicting_node_addresses(document) {
         reader.warn(
             document.position_of_name(KUBELET_FLAGS, NODE_ADDRESS_FLAG),
             "`node-ip` is not the `advertiseAddress`, but a test node has one address for both; `secondInterface` in a workflow adds another",
@@ -216,12 +225,7 @@ pub(super) fn warn_of_missing_or_exclusive_settings(document: &Document, reader:
         return;
     }
 
-    for [first, second] in EXCLUSIVE_SETTINGS {
-        if document.has(first) && document.has(second) {
-            let other = setting_name(first);
-            reader.warn_of_refusal(document.position(second), format!("kubeadm refuses this together with `{other}`; the test cluster has only that one"));
-        }
-    }
+    warn_of_exclusive_settings(document, reader);
     if document.text(ETCD_CERTIFICATE).is_some() != document.text(ETCD_KEY).is_some() {
         reader.warn_of_refusal(
             document.position("/etcd/external"),
@@ -240,6 +244,17 @@ pub(super) fn warn_of_missing_or_exclusive_settings(document: &Document, reader:
     }
     if document.is_for_control_plane() && document.text(JOIN_CERTIFICATE_KEY).is_none() {
         reader.warn(document.position("/controlPlane"), "without a `certificateKey`, you must copy the certificates to this node yourself; the test cluster has a key");
+    }
+}
+
+pub(super) fn warn_of_exclusive_settings(document: &Document, reader: &mut Reader) {
+    let note = reader.replacement_note("the test cluster has only one of them");
+    for [first, second] in EXCLUSIVE_SETTINGS {
+        if document.has(first) && document.has(second) {
+            let other = setting_name(first);
+            let message = format!("kubeadm refuses this together with `{other}`{note}");
+            reader.warn_of_refusal(document.position(second), message);
+        }
     }
 }
 

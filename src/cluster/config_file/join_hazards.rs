@@ -54,18 +54,13 @@ impl ConfigFile {
             remaining.retain(|hazard| hazard.kind != FactKind::NoEndpoint);
         }
 
-        for Fact {
-            kind, description, ..
-        } in self.find_join_hazards()
-        {
-            let note = if remaining.iter().any(|hazard| hazard.kind == kind) {
+        for hazard in self.find_join_hazards() {
+            let note = if remaining.iter().any(|other| other.kind == hazard.kind) {
                 "`joinder explain` with this file says why"
             } else {
                 "the test cluster does not show this"
             };
-            report.add_warning(format!(
-                "{description}. That can break the join of a control-plane node; {note}"
-            ));
+            report.add_warning(format!("{}; {note}", describe_hazard(&hazard)));
         }
     }
 
@@ -73,15 +68,8 @@ impl ConfigFile {
         let mut hazards = Vec::new();
 
         for document in &self.documents {
-            if document.kind == CLUSTER_CONFIGURATION {
-                hazards.extend(endpoint_hazard(document));
-                hazards.extend(etcd_hazards(document));
-                hazards.extend(version.and_then(|version| too_old_etcd(document, version)));
-                hazards.extend(api_server_hazards(document, version));
-                hazards.extend(bind_address_hazards(document));
-            } else if document.kind == KUBELET_CONFIGURATION {
-                hazards.extend(kubelet_hazards(document));
-            } else if document.kind == JOIN_CONFIGURATION {
+            hazards.extend(hazards_of_document(document, version));
+            if document.kind == JOIN_CONFIGURATION {
                 hazards.extend(self.advertised_address_hazard(document));
             }
         }
@@ -131,6 +119,26 @@ impl ConfigFile {
         let description = format!("`advertiseAddress` is {address}, the address of the endpoint");
         Some(Fact::new(FactKind::AdvertisesEndpoint, description).with("address", address))
     }
+}
+
+pub(super) fn describe_hazard(hazard: &Fact) -> String {
+    let description = &hazard.description;
+    format!("{description}. That can break the join of a control-plane node")
+}
+
+/// The hazards that a document has by itself.
+pub(super) fn hazards_of_document(document: &Document, version: Option<&Version>) -> Vec<Fact> {
+    let mut hazards = Vec::new();
+    if document.kind == CLUSTER_CONFIGURATION {
+        hazards.extend(endpoint_hazard(document));
+        hazards.extend(etcd_hazards(document));
+        hazards.extend(version.and_then(|version| too_old_etcd(document, version)));
+        hazards.extend(api_server_hazards(document, version));
+        hazards.extend(bind_address_hazards(document));
+    } else if document.kind == KUBELET_CONFIGURATION {
+        hazards.extend(kubelet_hazards(document));
+    }
+    hazards
 }
 
 fn endpoint_hazard(cluster: &Document) -> Option<Fact> {

@@ -10,7 +10,7 @@ use super::document::{
 };
 use super::kind_json_patch::{apply_json_patch, removes_value};
 use super::shape::Shape::{self, Any, Boolean, Fields, List, Text};
-use super::yaml_to_json::{Reader, items_of, position_at, text_of};
+use super::yaml_to_json::{MissingMount, Reader, items_of, position_at, text_of};
 use crate::kubeadm::overrides::{CLUSTER_CONFIGURATION, INIT_CONFIGURATION, JOIN_CONFIGURATION};
 use joinder_model::workflow::file::{YamlNode, YamlValue};
 use joinder_model::workflow::{
@@ -184,7 +184,7 @@ impl KindCluster<'_> {
                 .is_some_and(|value| value.text == "false");
             if !is_switched_off {
                 let message = format!("`{key}` is ignored: {reason}");
-                self.reader.warn(entry.key_position, message);
+                self.reader.leave_out(*key, entry.key_position, message);
             }
         }
     }
@@ -286,6 +286,12 @@ impl KindCluster<'_> {
 
         self.reader
             .check_node_count(nodes.len(), position_at(root, "/nodes"));
+        let first_control_plane = nodes
+            .iter()
+            .find(|node| matches!(text_of(node, "role"), None | Some("control-plane")));
+        self.spec.image = first_control_plane
+            .and_then(|node| text_of(node, "image"))
+            .map(str::to_owned);
         for node in nodes {
             self.add_node(node);
         }
@@ -314,7 +320,7 @@ impl KindCluster<'_> {
     fn add_mounts(&mut self, node: &YamlNode, selector: SelectorTerm) {
         let mounts: Vec<String> = items_of(node, "extraMounts")
             .iter()
-            .filter_map(|mount| self.read_mount(mount))
+            .filter_map(|mount| self.read_mount(mount, &selector))
             .collect();
         if !mounts.is_empty() {
             self.spec.nodes.push(NodeSettings {
@@ -351,11 +357,6 @@ impl KindCluster<'_> {
         let Some(image) = text_of(node, "image") else {
             return;
         };
-        if *selector == FIRST_CONTROL_PLANE {
-            self.spec.image = Some(image.to_owned());
-            return;
-        }
-        // `spec.image` has a value only if the first control plane is listed before this node.
         if self.spec.image.as_deref() == Some(image) {
             return;
         }
@@ -365,9 +366,10 @@ impl KindCluster<'_> {
                 nodes: Selector(vec![selector.clone()]),
                 kubernetes,
             }),
-            None => self.reader.warn(
+            None => self.reader.report_unsupported(
                 position_at(node, "/image"),
-                "this image is ignored: its tag is no version, and nodes differ only in their versions",
+                "test nodes differ only in their versions of Kubernetes, and the tag of this image is not a version",
+                "give all nodes the same image",
             ),
         }
     }
@@ -394,7 +396,7 @@ impl KindCluster<'_> {
 
     /// Converts an item of `extraMounts` to `FROM:TO[:ro]`. A mount whose `hostPath` does not exist is left out with a
     /// warning, because the engine would create the missing folder, as root.
-    fn read_mount(&mut self, mount: &YamlNode) -> Option<String> {
+    fn read_mount(&mut self, mount: &YamlNode, node: &SelectorTerm) -> Option<String> {
         self.warn_of_ignored_keys(mount);
         let host_path = text_of(mount, "hostPath");
         let container_path = text_of(mount, "containerPath");
@@ -410,6 +412,11 @@ impl KindCluster<'_> {
                 position_at(mount, "/hostPath"),
                 format!("this mount is ignored: there is no {from}"),
             );
+            self.reader.omissions.missing_mounts.push(MissingMount {
+                node: node.clone(),
+                host_path: from.to_owned(),
+                container_path: to.to_owned(),
+            });
             return None;
         }
 
@@ -523,8 +530,11 @@ impl KindCluster<'_> {
         let patched = match apply_json_patch(kind, earlier, operations) {
             Ok(value) => Document::for_whole_cluster(kind, value, source),
             Err(error) => {
-                let message = format!("this patch is ignored, and kind may refuse it: {error}");
-                self.reader.warn(source.position, message);
+                self.reader.report_unsupported(
+                    source.position,
+                    format!("joinder cannot apply this patch, and kind may refuse it too: {error}"),
+                    "correct it, or write the setting as an item of `kubeadmConfigPatches`",
+                );
                 return;
             }
         };
@@ -541,8 +551,11 @@ impl KindCluster<'_> {
             .iter()
             .any(|document| document.kind == kind && document.node_selector.is_none());
         if has_inherited_settings && operations.iter().any(removes_value) {
-            let message = "in the test cluster, a node's patch cannot remove what a patch for all nodes has set";
-            self.reader.warn(source.position, message);
+            self.reader.report_unsupported(
+                source.position,
+                "in a test cluster, a node's patch cannot remove what a patch for all nodes has set",
+                "move that setting into the patches of the nodes that need it",
+            );
         }
         self.add_document(
             patched,

@@ -5,11 +5,14 @@
 //! A user's configuration file becomes an ordinary `cluster` while the case is planned. Nothing later knows of the file, and a
 //! record has none of its addresses.
 
+mod added_nodes;
 mod address_flags;
 mod address_map;
 mod address_translator;
 mod change_report;
 mod cluster_api;
+#[cfg(test)]
+mod completeness_tests;
 mod conflicts;
 mod container_settings;
 mod document;
@@ -19,6 +22,7 @@ mod find_documents;
 mod hidden_mistakes;
 mod host_scanner;
 mod inline;
+mod inline_checks;
 mod join_hazards;
 mod kept_mistakes;
 mod kind_cluster;
@@ -41,5 +45,6 @@ mod yaml_to_json;
 
 pub use change_report::ConfigReport;
 pub use inline::{find_foreign_hosts, is_path};
+pub use inline_checks::{InlineMistakes, check_inline_documents};
 pub use read::{ConfigFile, Format};
 pub use topology_settings::{ClusterSize, VersionSource};

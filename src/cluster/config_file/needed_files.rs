@@ -1,5 +1,5 @@
 //! The files that a configuration expects on the nodes, such as an audit policy. A component does not start without them, so each
-//! setting that names a missing one is taken out, with a warning that says how to provide it.
+//! setting that names a missing one is taken out. The run goes on, but cannot pass.
 
 use std::path::Path;
 
@@ -14,7 +14,6 @@ use super::yaml_to_json::Reader;
 use crate::kubeadm::api_versions::{FLAG_LISTS, remove_value};
 use crate::node::path::PKI_DIR;
 use joinder_model::workflow::NodeSettings;
-use joinder_system::shell::quoted;
 
 /// How the names of flags end that read a file.
 const INPUT_FLAG_ENDINGS: [&str; 9] = [
@@ -192,13 +191,13 @@ impl ProvidedFiles<'_> {
         is_kubeconfig || is_certificate_or_key
     }
 
-    fn is_provided_by_user(&self, path: &Path) -> bool {
+    pub(super) fn is_provided_by_user(&self, path: &Path) -> bool {
         self.node_settings
             .iter()
             .any(|settings| writes_file_at(settings, path) || mounts_over(settings, path))
     }
 
-    /// Removes the flags, volumes and settings that need a file which the nodes will not have, each with a warning.
+    /// Removes the flags, volumes and settings that need a file which the nodes will not have.
     pub(super) fn remove_settings_without_files(
         &self,
         document: &mut Document,
@@ -226,7 +225,7 @@ impl ProvidedFiles<'_> {
         }
     }
 
-    /// Removes each flag of a component that names a missing file, with a warning.
+    /// Removes each flag of a component that names a missing file.
     fn remove_flags_without_files(
         &self,
         flags: &mut Vec<Value>,
@@ -236,7 +235,7 @@ impl ProvidedFiles<'_> {
         for flag in flags.clone() {
             if let Some(path) = self.missing_file_of(&flag, volumes) {
                 let name = flag_name(&flag);
-                warn_of_missing_file(&path, &format!("--{name}"), report);
+                report.add_missing_file(&path, &format!("--{name}"));
                 remove_flag_and_dependents(flags, name, report);
             }
         }
@@ -263,16 +262,18 @@ impl ProvidedFiles<'_> {
             "" | "DirectoryOrCreate" | "FileOrCreate" => true,
             "Directory" => {
                 volume["pathType"] = "DirectoryOrCreate".into();
+                report.add_replacement("pathType", "Directory", "DirectoryOrCreate");
                 true
             }
             _ => {
-                warn_of_missing_file(path, "its volume", report);
+                let name = volume["name"].as_str().unwrap_or_default();
+                report.add_missing_file(path, &format!("the volume `{name}`"));
                 false
             }
         }
     }
 
-    /// Removes the setting at a JSON `pointer`, with a warning, if its value is a path that the nodes will not have.
+    /// Removes the setting at a JSON `pointer` if its value is a path that the nodes will not have.
     fn remove_if_file_is_missing(
         &self,
         document: &mut Document,
@@ -282,7 +283,7 @@ impl ProvidedFiles<'_> {
         if let Some(path) = document.text(pointer)
             && !self.exists_on_nodes(path)
         {
-            warn_of_missing_file(path, &setting_name(pointer), report);
+            report.add_missing_file(path, &setting_name(pointer));
             remove_value(&mut document.value, pointer);
         }
     }
@@ -380,11 +381,4 @@ fn resolve_in_volume(path_in_pod: &str, volume: &Value) -> Option<String> {
     let path_in_volume = Path::new(path_in_pod).strip_prefix(mount_path).ok()?;
     let path = Path::new(host_path).join(path_in_volume);
     Some(path.to_string_lossy().trim_end_matches('/').to_owned())
-}
-
-fn warn_of_missing_file(path: &str, setting: &str, report: &mut ConfigReport) {
-    let volume = quoted(&format!("FROM:{path}"));
-    report.warn(&format!(
-        "the nodes need {path}, so {setting} is left out; provide it with `--volume {volume}`, or `cluster.nodes` in a workflow"
-    ));
 }

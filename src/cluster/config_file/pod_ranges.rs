@@ -31,6 +31,11 @@ impl ConfigFile {
         for subnet in &mut subnets.0 {
             if let Some(prefix) = smaller_node_prefix(subnet, topology.nodes.len()) {
                 report.warn(&describe_shortage(subnet, prefix));
+                report.add_replacement(
+                    "the pod range of each node",
+                    format!("/{}", subnet.node_prefix),
+                    format!("/{prefix}"),
+                );
                 subnet.node_prefix = prefix;
                 write_node_prefix(documents, subnet);
             }

@@ -3,10 +3,12 @@
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 
+use semver::Version;
+
 use super::change_report::ConfigReport;
 use super::cluster_api::{has_control_plane, read_cluster_api};
 use super::conflicts::{check_repeated_kinds, warn_of_conflicts};
-use super::document::Document;
+use super::document::{Document, KUBERNETES_VERSION};
 use super::find_documents::{Paste, find_kubeadm_documents};
 use super::hidden_mistakes::{
     warn_of_missing_or_exclusive_settings, warn_of_mistakes_in_replaced_values,
@@ -19,7 +21,7 @@ use super::skipped_phases::warn_of_unknown_phases;
 use super::subnet_checks::{
     warn_of_dns_outside_services, warn_of_invalid_subnets, warn_of_mixed_ip_families,
 };
-use super::yaml_to_json::{Reader, has_template, objects_in, position_at, text_of};
+use super::yaml_to_json::{Omissions, Reader, has_template, objects_in, position_at, text_of};
 use crate::kubeadm::overrides::CLUSTER_CONFIGURATION;
 use joinder_model::workflow::file::{Problem, SkippedChecksNote, Sources, YamlNode};
 use joinder_model::workflow::limits::{FILE_SIZE_LIMIT, MAX_PROBLEMS};
@@ -111,7 +113,9 @@ pub struct ConfigFile {
     pub(super) stated_cluster: ClusterSpec,
     pub(super) warnings: Vec<Problem>,
     pub(super) sources: Sources,
-    pub(super) has_refusal: bool,
+    /// Those of the warnings that are about something that kubeadm refuses.
+    pub(super) refusals: Vec<Problem>,
+    pub(super) omissions: Omissions,
 }
 
 impl ConfigFile {
@@ -179,7 +183,8 @@ impl ConfigFile {
             stated_cluster,
             warnings: reader.warnings,
             sources: reader.sources,
-            has_refusal: reader.has_refusal,
+            refusals: reader.refusals,
+            omissions: reader.omissions,
         })
     }
 
@@ -189,7 +194,7 @@ impl ConfigFile {
         if let Some(version) = self.stated_version() {
             self.warn_of_removed_settings(&version, &mut report);
         }
-        self.has_refusal || !report.warnings.is_empty()
+        !self.refusals.is_empty() || !report.warnings.is_empty()
     }
 
     pub(super) fn documents_of_kind(&self, kind: &str) -> impl Iterator<Item = &Document> {
@@ -227,6 +232,15 @@ fn check_documents(documents: &[Document], format: Format, reader: &mut Reader) 
         }
     }
 
+    let version = documents
+        .iter()
+        .find_map(|document| document.text(KUBERNETES_VERSION))
+        .and_then(|text| Version::parse(text.trim_start_matches('v')).ok());
+    check_values(documents, version.as_ref(), reader);
+}
+
+/// The checks that also hold for patches, for this `version` of Kubernetes if it is known.
+pub(super) fn check_values(documents: &[Document], version: Option<&Version>, reader: &mut Reader) {
     for document in documents {
         warn_of_mistakes_in_replaced_values(document, reader);
         warn_of_mistakes_in_kept_values(document, reader);
@@ -234,7 +248,7 @@ fn check_documents(documents: &[Document], format: Format, reader: &mut Reader) 
     warn_of_invalid_subnets(documents, reader);
     warn_of_dns_outside_services(documents, reader);
     warn_of_conflicts(documents, reader);
-    warn_of_unknown_phases(documents, reader);
+    warn_of_unknown_phases(documents, version, reader);
     warn_of_unmounted_files(documents, reader);
 }
 

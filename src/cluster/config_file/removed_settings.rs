@@ -108,15 +108,39 @@ pub(super) fn removed_flags(pointer: &str, version: &Version) -> Vec<&'static st
         .collect()
 }
 
+/// A message for each setting of a document that this version lacks.
+pub(super) fn describe_removed_settings(document: &Document, version: &Version) -> Vec<String> {
+    let minor = version.minor;
+    removals_up_to(version)
+        .flat_map(|removal| removal.find_in(document))
+        .map(|setting| {
+            format!(
+                "Kubernetes 1.{minor} has no {setting}, and does not start with it; remove it, or use an older version"
+            )
+        })
+        .collect()
+}
+
 impl ConfigFile {
     pub(super) fn warn_of_removed_settings(&self, version: &Version, report: &mut ConfigReport) {
-        let minor = version.minor;
-        for document in &self.documents {
-            for setting in removals_up_to(version).flat_map(|removal| removal.find_in(document)) {
-                report.warn(&format!(
-                    "Kubernetes 1.{minor} has no {setting}, and does not start with it; remove it, or use an older version"
-                ));
+        // A file that names no version, or another one, may be right for the user's own.
+        let is_own_version = self
+            .stated_version()
+            .is_some_and(|stated| stated.minor == version.minor);
+
+        for message in self.describe_what_version_lacks(version) {
+            if is_own_version {
+                report.warn_of_refusal(&message);
+            } else {
+                report.warn(&message);
             }
+        }
+    }
+
+    fn describe_what_version_lacks(&self, version: &Version) -> Vec<String> {
+        let mut messages = Vec::new();
+        for document in &self.documents {
+            messages.extend(describe_removed_settings(document, version));
         }
 
         let has_v1beta3 = self
@@ -128,10 +152,11 @@ impl ConfigFile {
             && let Ok(rules) = VersionRules::for_version(&version.to_string())
             && let Err(error) = rules.with_config_api("v1beta3")
         {
-            report.warn(&format!(
+            messages.push(format!(
                 "{error}. The test cluster gets converted documents"
             ));
         }
+        messages
     }
 
     /// The version of Kubernetes that the file itself names.

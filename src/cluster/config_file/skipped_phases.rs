@@ -2,7 +2,7 @@
 
 use semver::Version;
 
-use super::document::{Document, KUBERNETES_VERSION};
+use super::document::Document;
 use super::value_rule::is_placeholder;
 use super::yaml_to_json::Reader;
 use crate::kubeadm::overrides::{INIT_CONFIGURATION, JOIN_CONFIGURATION};
@@ -63,13 +63,12 @@ const REMOVED_PHASES: [(&str, u64); 3] = [
     ("kubelet-finalize/experimental-cert-rotation", 36),
 ];
 
-pub(super) fn warn_of_unknown_phases(documents: &[Document], reader: &mut Reader) {
-    let version = documents
-        .iter()
-        .find_map(|document| document.text(KUBERNETES_VERSION));
-    let minor = version
-        .and_then(|text| Version::parse(text.trim_start_matches('v')).ok())
-        .map(|version| version.minor);
+pub(super) fn warn_of_unknown_phases(
+    documents: &[Document],
+    version: Option<&Version>,
+    reader: &mut Reader,
+) {
+    let minor = version.map(|version| version.minor);
 
     for document in documents {
         let phases = match document.kind {

@@ -24,6 +24,9 @@ const MAX_NODE_BITS: u8 = 16;
 
 pub(super) fn warn_of_invalid_subnets(documents: &[Document], reader: &mut Reader) {
     let overrides = to_kubeadm_overrides(documents);
+    // In a test cluster, joinder gives the nodes their ranges.
+    let allocates_ranges = !reader.is_inline
+        && overrides.component_flag("controllerManager", "allocate-node-cidrs") != Some("false");
 
     for key in [POD_SUBNET, SERVICE_SUBNET] {
         let pointer = format!("/networking/{key}");
@@ -39,7 +42,7 @@ pub(super) fn warn_of_invalid_subnets(documents: &[Document], reader: &mut Reade
                 position,
                 "kubeadm refuses this placeholder unless it is filled in",
             );
-        } else if let Some(mistake) = describe_mistake(&overrides, key) {
+        } else if let Some(mistake) = describe_mistake(&overrides, key, allocates_ranges) {
             reader.warn_of_refusal(position, mistake);
         }
     }
@@ -68,8 +71,10 @@ pub(super) fn warn_of_dns_outside_services(documents: &[Document], reader: &mut 
             && !address.is_link_local()
             && is_outside(address)
         {
+            let note = reader
+                .replacement_note("the test cluster has its own value, and does not show this");
             let message = format!(
-                "clusterDNS is outside the Service subnet {subnets}, so pods do not reach CoreDNS; the test cluster has its own value, and does not show this"
+                "clusterDNS is outside the Service subnet {subnets}, so pods do not reach CoreDNS{note}"
             );
             reader.warn(document.position("/clusterDNS"), message);
         }
@@ -115,7 +120,12 @@ fn subnet_that_api_servers_must_match(documents: &[Document]) -> Option<IpNet> {
     }
 }
 
-fn describe_mistake(overrides: &KubeadmOverrides, key: &'static str) -> Option<String> {
+/// `allocates_ranges`: whether the controller manager divides the pod subnet among the nodes.
+fn describe_mistake(
+    overrides: &KubeadmOverrides,
+    key: &'static str,
+    allocates_ranges: bool,
+) -> Option<String> {
     let subnets = match overrides.subnet_list(key) {
         Ok(list) => list.subnets,
         Err(error) => return Some(error.to_string()),
@@ -137,7 +147,7 @@ fn describe_mistake(overrides: &KubeadmOverrides, key: &'static str) -> Option<S
         }
     }
 
-    if key == POD_SUBNET {
+    if key == POD_SUBNET && allocates_ranges {
         subnets
             .iter()
             .find_map(|pods| describe_wrong_node_prefix(overrides, pods))
@@ -147,10 +157,6 @@ fn describe_mistake(overrides: &KubeadmOverrides, key: &'static str) -> Option<S
 }
 
 fn describe_wrong_node_prefix(overrides: &KubeadmOverrides, pods: &IpNet) -> Option<String> {
-    if overrides.component_flag("controllerManager", "allocate-node-cidrs") == Some("false") {
-        return None;
-    }
-
     // kubeadm does not read `node-cidr-mask-size` without a suffix.
     let (flag, default_prefix) = match pods {
         IpNet::V4(_) => ("node-cidr-mask-size-ipv4", 24),

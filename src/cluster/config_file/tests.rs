@@ -12,11 +12,11 @@ pub(super) const CLUSTER: &str = "apiVersion: kubeadm.k8s.io/v1beta4\nkind: Clus
 pub(super) const INIT: &str = "---\napiVersion: kubeadm.k8s.io/v1beta4\nkind: InitConfiguration\n";
 pub(super) const JOIN: &str = "---\napiVersion: kubeadm.k8s.io/v1beta4\nkind: JoinConfiguration\n";
 const KUBEADM_CONFIG_SPEC: &str = "kind: KubeadmControlPlane\nspec:\n  kubeadmConfigSpec:\n    ";
-const KIND: &str = "apiVersion: kind.x-k8s.io/v1alpha4\nkind: Cluster\n";
+pub(super) const KIND: &str = "apiVersion: kind.x-k8s.io/v1alpha4\nkind: Cluster\n";
 
 pub(super) struct Translated {
     pub(super) spec: ClusterSpec,
-    report: ConfigReport,
+    pub(super) report: ConfigReport,
 }
 
 impl Translated {
@@ -49,12 +49,11 @@ impl Translated {
 
 /// For a cluster `lab` in 10.213.7.0/24. An error is returned as it is printed.
 fn try_translate(text: &str) -> Result<Translated, String> {
-    translate_for_lab(text).map_err(|problems| problems.to_string())
+    translate_into(text, ClusterSpec::default()).map_err(|problems| problems.to_string())
 }
 
-fn translate_for_lab(text: &str) -> Result<Translated, Problems> {
+pub(super) fn translate_into(text: &str, mut spec: ClusterSpec) -> Result<Translated, Problems> {
     let file = ConfigFile::parse(Path::new("mine.yaml"), text)?;
-    let mut spec = ClusterSpec::default();
     let mut report = file.complete_topology(&mut spec, VersionSource::PreferFile)?;
     let topology = Topology::from_spec(&spec, Some("lab")).expect("a topology");
     file.translate(
@@ -70,7 +69,7 @@ pub(super) fn translate(text: &str) -> Translated {
     try_translate(text).unwrap_or_else(|error| panic!("{error}"))
 }
 
-fn error_of(text: &str) -> String {
+pub(super) fn error_of(text: &str) -> String {
     try_translate(text).err().expect("an error")
 }
 
@@ -451,7 +450,7 @@ fn json_patches_of_kind_remove_and_move_flags_in_both_forms() {
 }
 
 #[test]
-fn a_json_patch_that_cannot_be_applied_is_named() {
+fn a_json_patch_that_cannot_be_applied_is_refused() {
     let doubling = "{op: copy, from: /apiServer, path: /apiServer/certSANs/-},".repeat(60);
 
     for (operations, expected) in [
@@ -459,8 +458,8 @@ fn a_json_patch_that_cannot_be_applied_is_named() {
         ("{op: remove, path: /kind}", "`kind`"),
         (&doubling, "too large"),
     ] {
-        let warnings = translate(&with_json_patch(operations)).warnings();
-        assert!(warnings.contains(expected), "{warnings}");
+        let error = error_of(&with_json_patch(operations));
+        assert!(error.contains(expected), "{error}");
     }
     assert!(error_of(&with_json_patch("{op: ad}")).contains("not a JSON patch"));
 }

@@ -1,8 +1,8 @@
-//! What a user's file says about the cluster as a whole: its version, its size, its endpoint and its versions of IP.
+//! What a user's file says about the cluster as a whole: its version, its size, its endpoint, its etcd and its versions of IP.
 
 use std::num::NonZeroU16;
 
-use super::address_flags::hosts_of_one_node;
+use super::address_flags::{host_of_url, hosts_of_one_node};
 use super::change_report::ConfigReport;
 use super::document::{
     API_SERVER_FLAGS, CONTROLLER_MANAGER_FLAGS, DISCOVERY_SERVER, Document, ENDPOINT,
@@ -18,9 +18,11 @@ use crate::kubeadm::version_rules::VersionRules;
 use crate::node::path::API_PORT;
 use crate::split_endpoint;
 use joinder_containers::image::version::VersionRequest;
-use joinder_model::workflow::file::{Problem, render_warning};
+use joinder_model::workflow::file::{Problem, SkippedChecksNote, render_warning};
 use joinder_model::workflow::limits::MAX_PROBLEMS;
-use joinder_model::workflow::{ClusterSpec, Discovery, Endpoint, IpFamily, IpVersion, Problems};
+use joinder_model::workflow::{
+    ClusterSpec, Discovery, Endpoint, EtcdPlacement, IpFamily, IpVersion, Problems,
+};
 
 const MIN_CONTROL_PLANES_WITH_ENDPOINT: u8 = 3;
 /// These can break discovery by token, and leave discovery by file working.
@@ -51,12 +53,21 @@ impl ConfigFile {
         spec: &mut ClusterSpec,
         version_source: VersionSource,
     ) -> Result<ConfigReport, Problems> {
+        if !self.omissions.unsupported.is_empty() {
+            let problems = self.omissions.unsupported.clone();
+            return Err(Problems::new(
+                self.sources.clone(),
+                problems,
+                SkippedChecksNote::Omit,
+            ));
+        }
         let mut report = self.new_report();
 
         self.choose_version(spec, version_source, &mut report)?;
         self.choose_ports(spec);
         self.choose_endpoint(spec, &mut report);
         self.choose_size(spec, &mut report);
+        self.choose_etcd(spec);
         if spec.ip_family.is_none() {
             spec.ip_family = Some(self.ip_family()?);
         }
@@ -69,7 +80,7 @@ impl ConfigFile {
         Ok(report)
     }
 
-    /// Returns a report that has only the warnings from reading the file.
+    /// Returns a report that has only what was found when the file was read.
     pub(super) fn new_report(&self) -> ConfigReport {
         let mut report = ConfigReport {
             file: self.path.clone(),
@@ -79,7 +90,41 @@ impl ConfigFile {
         for warning in self.warnings.iter().take(MAX_PROBLEMS + 1) {
             report.add_warning(render_warning(warning, &self.sources));
         }
+        for refusal in self.refusals.iter().take(MAX_PROBLEMS) {
+            report.refusals.push(render_warning(refusal, &self.sources));
+        }
+        for setting in self.omissions.settings.iter().take(MAX_PROBLEMS) {
+            report.add_omission(setting);
+        }
         report
+    }
+
+    /// Keeps an external etcd external, unless the workflow has one of its own.
+    fn choose_etcd(&self, spec: &mut ClusterSpec) {
+        let Some(cluster) = self
+            .documents_of_kind(CLUSTER_CONFIGURATION)
+            .filter(|document| document.has("/etcd/external"))
+            .last()
+        else {
+            return;
+        };
+        let of_workflow =
+            KubeadmOverrides::from_documents(spec.kubeadm.as_deref()).unwrap_or_default();
+        if spec.etcd.external.is_some() || of_workflow.cluster_setting("/etcd/external").is_some() {
+            return;
+        }
+
+        let first_node_hosts = self.first_node_hosts();
+        let is_on_first_node = cluster
+            .items("/etcd/external/endpoints")
+            .iter()
+            .filter_map(|url| host_of_url(url.as_str()?))
+            .any(|host| host.is_local_or_service() || first_node_hosts.contains(&host));
+        spec.etcd.external = Some(if is_on_first_node {
+            EtcdPlacement::ControlPlanes
+        } else {
+            EtcdPlacement::OwnNodes
+        });
     }
 
     /// A file that does not say how nodes join gets the faster discovery by file, unless that could hide a mistake.
@@ -123,6 +168,7 @@ impl ConfigFile {
             spec.image = Some(image.clone());
             spec.kubernetes = None;
         } else {
+            self.check_version_is_supported(file_choice)?;
             spec.kubernetes = file_version;
             report.has_chosen_version = true;
         }
@@ -130,7 +176,7 @@ impl ConfigFile {
     }
 
     /// Returns the file's `kubernetesVersion` in the form `v1.36.3` or `v1.36`. Returns `None` if the file names no
-    /// version that the test cluster can have, which then gets `fallback`.
+    /// particular version. The test cluster then gets `fallback`.
     fn kubernetes_version(
         &self,
         fallback: &str,
@@ -157,13 +203,19 @@ impl ConfigFile {
             return Ok(minor_version);
         }
 
-        let request = VersionRequest::parse(version).map_err(|_| self.invalid_version_error())?;
-        // This fails for a version that joinder does not support.
-        if let Err(error) = VersionRules::for_version(&request.oldest_release()) {
-            report.warn(&format!("{error}; the test cluster has another version"));
-            return Ok(None);
-        }
+        VersionRequest::parse(version).map_err(|_| self.invalid_version_error())?;
         Ok(Some(format!("v{}", version.trim_start_matches('v'))))
+    }
+
+    fn check_version_is_supported(&self, version: &str) -> Result<(), Problems> {
+        let request = VersionRequest::parse(version).map_err(|_| self.invalid_version_error())?;
+        if let Err(error) = VersionRules::for_version(&request.oldest_release()) {
+            let problem = self.problem_at(KUBERNETES_VERSION, &error.to_string());
+            let help =
+                "to test the file with a newer version, change this, or add --kubernetes VERSION";
+            return Err(self.error(problem.with_help(help)));
+        }
+        Ok(())
     }
 
     fn invalid_version_error(&self) -> Problems {
@@ -235,6 +287,11 @@ impl ConfigFile {
 
         // An endpoint such as `localhost` only works if each node runs its own proxy.
         if host.is_local_or_service() {
+            report.add_replacement(
+                "the kind of endpoint",
+                "a proxy on each node",
+                "a load balancer",
+            );
             report.warn("the endpoint is a proxy on each node; the test cluster has a load balancer instead");
         }
         spec.endpoint = Some(self.closest_endpoint(&host, api_server_port(spec)));
@@ -312,6 +369,24 @@ impl ConfigFile {
 
     /// Returns the numbers of control planes and of workers. `endpoint` overrides the file's own endpoint.
     pub fn size(&self, endpoint: Option<Endpoint>) -> ClusterSize {
+        let mut size = self.stated_size();
+        if self.stated_cluster.control_planes.is_some() {
+            return size;
+        }
+
+        let has_endpoint = match endpoint {
+            Some(endpoint) => endpoint != Endpoint::None,
+            None => !self.is_cluster_without_endpoint(),
+        };
+        // An endpoint is there for several control planes, and etcd needs three to tolerate the loss of one.
+        if has_endpoint {
+            size.control_planes = size.control_planes.max(MIN_CONTROL_PLANES_WITH_ENDPOINT);
+        }
+        size
+    }
+
+    /// Returns the numbers of the nodes that the file itself describes.
+    pub(super) fn stated_size(&self) -> ClusterSize {
         // Only kind and Cluster API state their numbers of nodes.
         if let Some(control_planes) = self.stated_cluster.control_planes {
             return ClusterSize {
@@ -329,15 +404,6 @@ impl ConfigFile {
             } else {
                 workers = workers.saturating_add(1);
             }
-        }
-
-        let has_endpoint = match endpoint {
-            Some(endpoint) => endpoint != Endpoint::None,
-            None => !self.is_cluster_without_endpoint(),
-        };
-        // An endpoint is there for several control planes, and etcd needs three to tolerate the loss of one.
-        if has_endpoint {
-            control_planes = control_planes.max(MIN_CONTROL_PLANES_WITH_ENDPOINT);
         }
         ClusterSize {
             control_planes,

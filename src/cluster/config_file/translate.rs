@@ -1,5 +1,8 @@
 //! Turns the documents of a user's file into changes to a test cluster's configuration. None of the file's addresses is left in them.
 
+use std::path::Path;
+
+use super::added_nodes::joining_nodes;
 use super::address_translator::{AddressTranslator, find_node};
 use super::change_report::ConfigReport;
 use super::container_settings::{adapt_etcd, adapt_to_containers};
@@ -25,11 +28,13 @@ impl ConfigFile {
         network: &ClusterNetwork,
         report: &mut ConfigReport,
     ) -> Result<(), Problems> {
-        self.add_kind_settings(spec, topology);
+        self.report_missing_mounts(spec, topology, report);
+        self.add_kind_settings(spec, topology, report);
 
         let mut documents = self.documents_for_nodes(topology, report);
         let pod_subnets = self.fit_pod_ranges(&mut documents, topology, network, report)?;
         self.remove_unusable_settings(&mut documents, spec, report);
+        report.warn_of_missing_files();
 
         let translator = AddressTranslator::new(topology, network, &pod_subnets, self);
         translator.replace_addresses(&mut documents, report);
@@ -45,8 +50,34 @@ impl ConfigFile {
             report,
         );
 
+        documents.extend(self.documents_for_added_nodes(&documents, topology));
         add_to_spec(&documents, spec)
             .map_err(|error| self.error(Problem::without_position(error.to_string())))
+    }
+
+    fn provided_files<'a>(&'a self, spec: &'a ClusterSpec) -> ProvidedFiles<'a> {
+        let certificates_dir = self.text(CLUSTER_CONFIGURATION, "/certificatesDir");
+        ProvidedFiles {
+            certificates_dir: certificates_dir.unwrap_or(path::PKI_DIR),
+            node_settings: &spec.nodes,
+        }
+    }
+
+    /// Reports each of kind's mounts whose source is missing, unless the workflow or a flag supplies that path.
+    fn report_missing_mounts(
+        &self,
+        spec: &ClusterSpec,
+        topology: &Topology,
+        report: &mut ConfigReport,
+    ) {
+        let provided_files = self.provided_files(spec);
+        for mount in &self.omissions.missing_mounts {
+            let is_supplied = provided_files.is_provided_by_user(Path::new(&mount.container_path));
+            if !is_supplied && !is_missing_node(topology, &mount.node) {
+                let setting = format!("the mount of {}", mount.host_path);
+                report.add_missing_file(&mount.container_path, &setting);
+            }
+        }
     }
 
     /// Removes the settings that cannot work in the test cluster, and those that the workflow overrides.
@@ -56,12 +87,7 @@ impl ConfigFile {
         spec: &ClusterSpec,
         report: &mut ConfigReport,
     ) {
-        let certificates_dir = self.text(CLUSTER_CONFIGURATION, "/certificatesDir");
-        let provided_files = ProvidedFiles {
-            certificates_dir: certificates_dir.unwrap_or(path::PKI_DIR),
-            node_settings: &spec.nodes,
-        };
-
+        let provided_files = self.provided_files(spec);
         for document in documents {
             adapt_etcd(document, spec.etcd.external, report);
             adapt_to_containers(document, report);
@@ -84,9 +110,12 @@ impl ConfigFile {
         let mut usable = Vec::new();
         for document in documents {
             match &document.node_selector {
-                Some(node) if is_missing_node(topology, node) => report.warn(&format!(
-                    "the settings for {node} are not used: the cluster has no such node. `joinder create cluster --config` creates the file's own nodes"
-                )),
+                Some(node) if is_missing_node(topology, node) => {
+                    report.add_omission(format!("the settings for {node}"));
+                    report.warn(&format!(
+                        "the settings for {node} are not used: the cluster has no such node. `joinder create cluster --config` creates the file's own nodes"
+                    ));
+                }
                 _ => usable.push(document),
             }
         }
@@ -94,8 +123,13 @@ impl ConfigFile {
     }
 
     /// Adds the mounts and the versions of single nodes, which only a `Cluster` file of the tool kind has.
-    fn add_kind_settings(&self, spec: &mut ClusterSpec, topology: &Topology) {
-        let mut node_settings = self.stated_cluster.nodes.clone();
+    fn add_kind_settings(
+        &self,
+        spec: &mut ClusterSpec,
+        topology: &Topology,
+        report: &mut ConfigReport,
+    ) {
+        let mut node_settings = self.mounts_with_added_nodes(topology, report);
         node_settings.retain(|settings| selects_any_node(topology, &settings.nodes));
         prepend_node_settings(spec, node_settings);
 
@@ -130,12 +164,7 @@ fn assign_joins_to_nodes(documents: &mut Vec<Document>, role: Role) {
     // A single document also serves the other joining nodes, without the first one's name and addresses.
     if let [only_join] = joins.as_slice() {
         let mut for_all = only_join.without_node_identity();
-        for_all.node_selector = Some(if is_control_plane {
-            // All control planes but the first.
-            SelectorTerm::Secondaries
-        } else {
-            SelectorTerm::Workers
-        });
+        for_all.node_selector = Some(joining_nodes(role));
         // Later documents override earlier ones.
         documents.insert(0, for_all);
     }

@@ -36,6 +36,7 @@ impl ValueRule {
 
     /// `consequence` says what a wrong value means for the test cluster.
     pub(super) fn check(&self, document: &Document, consequence: &str, reader: &mut Reader) {
+        let note = reader.replacement_note(consequence);
         for (pointer, text) in self.find_values(document) {
             if (self.is_valid)(&text) {
                 continue;
@@ -45,15 +46,13 @@ impl ValueRule {
             if is_placeholder(&text) {
                 reader.warn(
                     position,
-                    format!(
-                        "kubeadm refuses this placeholder unless it is filled in; {consequence}"
-                    ),
+                    format!("kubeadm refuses this placeholder unless it is filled in{note}"),
                 );
             } else {
                 let expected = self.expected;
                 reader.warn_of_refusal(
                     position,
-                    format!("kubeadm refuses this, because it is not {expected}; {consequence}"),
+                    format!("kubeadm refuses this, because it is not {expected}{note}"),
                 );
             }
         }

@@ -10,7 +10,7 @@ use joinder_model::workflow::file::{
     MapEntry, PlainScalar, Position, Problem, ScalarStyle, SkippedChecksNote, Sources, YamlNode,
     YamlScalar, YamlValue, classify_plain_scalar,
 };
-use joinder_model::workflow::{Problems, closest_name};
+use joinder_model::workflow::{Problems, SelectorTerm, closest_name};
 use joinder_system::secret::remember_from;
 
 const MERGE_KEY: &str = "<<";
@@ -22,15 +22,74 @@ pub(super) struct Reader {
     pub(super) errors: Vec<Problem>,
     /// What the file's own program would warn of too, and what joinder leaves out.
     pub(super) warnings: Vec<Problem>,
-    /// Whether one of the warnings is about something that kubeadm refuses.
-    pub(super) has_refusal: bool,
+    /// Those of the warnings that are about something that kubeadm refuses.
+    pub(super) refusals: Vec<Problem>,
+    pub(super) omissions: Omissions,
+    /// Whether the documents are inside a workflow, so that the test cluster gets them as they are.
+    pub(super) is_inline: bool,
+}
+
+/// The parts of a file that a test cluster cannot have. They are no mistakes of the file.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Omissions {
+    /// The names of the settings that a test cluster goes without.
+    pub(super) settings: Vec<String>,
+    pub(super) missing_mounts: Vec<MissingMount>,
+    /// A test without these would be of a different configuration, so they keep a cluster from being planned.
+    pub(super) unsupported: Vec<Problem>,
+}
+
+/// An item of kind's `extraMounts` whose `hostPath` does not exist.
+#[derive(Clone, Debug)]
+pub(super) struct MissingMount {
+    pub(super) node: SelectorTerm,
+    pub(super) host_path: String,
+    pub(super) container_path: String,
 }
 
 impl Reader {
+    pub(super) fn for_inline_documents() -> Self {
+        Self {
+            is_inline: true,
+            ..Self::default()
+        }
+    }
+
+    /// The end of a warning that says what the test cluster has in place of a wrong value. Empty if nothing is replaced.
+    pub(super) fn replacement_note(&self, note: &str) -> String {
+        if self.is_inline {
+            String::new()
+        } else {
+            format!("; {note}")
+        }
+    }
+
+    /// Warns that a test cluster goes without a `setting`, which the summary of a run then names.
+    pub(super) fn leave_out(
+        &mut self,
+        setting: impl Into<String>,
+        position: Position,
+        message: impl Into<String>,
+    ) {
+        self.omissions.settings.push(setting.into());
+        self.warn(position, message);
+    }
+
+    pub(super) fn report_unsupported(
+        &mut self,
+        position: Position,
+        message: impl Into<String>,
+        help: &str,
+    ) {
+        let problem = Problem::at(position, message).with_help(help);
+        self.omissions.unsupported.push(problem);
+    }
+
     /// Warns of a mistake that stops kubeadm on the user's machines. joinder can still use the file.
     pub(super) fn warn_of_refusal(&mut self, position: Position, message: impl Into<String>) {
-        self.has_refusal = true;
-        self.warn(position, message);
+        let problem = Problem::at(position, message);
+        self.refusals.push(problem.clone());
+        self.warnings.push(problem);
     }
 
     pub(super) fn check_node_count(&mut self, count: usize, position: Position) {

@@ -31,6 +31,7 @@ use crate::runner::{
 };
 use crate::split::{MAX_PARTS, Part};
 use joinder_containers::image::{ImageProvider, default_versions};
+use joinder_model::event::MissingFile;
 use joinder_model::workflow::{CaseFilter, DurationSpec};
 use joinder_system::random;
 use joinder_system::wait::set_patience_factor;
@@ -141,6 +142,7 @@ pub(super) async fn explore(args: &ExploreArgs) -> CommandResult {
         stderr::warn("VERSION changes nothing: --image has its own version");
     }
     stderr::warn_each(&preview.explored.main_task().describe_omitted_checks());
+    check_config_is_complete(&preview.explored.plan)?;
     if matches!(placement, Placement::StartsPods) {
         return explore_on_pods(args, preview, &cluster).await;
     }
@@ -149,6 +151,16 @@ pub(super) async fn explore(args: &ExploreArgs) -> CommandResult {
     }
     print_config_changes(&[&preview.explored.plan]);
     explore_here(args, &preview, cluster, placement).await
+}
+
+/// A search without some of the user's settings could only end inconclusive, and takes too long for that.
+fn check_config_is_complete(plan: &Plan) -> Result<(), UsageError> {
+    let files = plan.config.iter().flat_map(|report| &report.missing_files);
+    let problems: Vec<String> = files.map(MissingFile::describe).collect();
+    if problems.is_empty() {
+        return Ok(());
+    }
+    Err(UsageError(problems.join("\n")))
 }
 
 /// The text of `--dry-run`: the explored workflow, and what `--deep` and `--against` add to the search.

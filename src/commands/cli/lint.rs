@@ -5,33 +5,58 @@ use std::path::{Path, PathBuf};
 
 use super::args::VarArgs;
 use super::kept_cluster::plan_cluster_without_workflow;
-use super::{CommandResult, stderr, stdout};
+use super::{CommandResult, Exit, Failure, stderr, stdout};
 use crate::runner::{ClusterOptions, WorkflowFile, base_plan_options, load_workflows};
-use joinder_cluster::config_file::Format;
+use joinder_cluster::config_file::{ConfigReport, Format};
 use joinder_model::text::make_printable;
+use joinder_model::text::style::count_of;
 use joinder_model::workflow::{ClusterSpec, Endpoint};
 use joinder_system::shell::quoted;
+use joinder_tasks::plan::PlanOptions;
 
-/// Runs `joinder lint`: plans all cases of the workflows, and fails with their mistakes if there are any. Otherwise
-/// prints their warnings, and a summary line for each file. Configuration files of kubeadm or kind among `paths` are
-/// checked first.
+/// Runs `joinder lint`: checks the configuration files of kubeadm or kind among `paths`, and then the workflows. Fails with the
+/// mistakes of all of them.
 pub(super) fn lint(paths: &[PathBuf], vars: &VarArgs) -> CommandResult {
     let (config_paths, workflow_paths): (Vec<PathBuf>, Vec<PathBuf>) = paths
         .iter()
         .cloned()
         .partition(|path| Format::detect_in_file(path).is_some());
-    for path in &config_paths {
-        lint_config_file(path)?;
-    }
 
-    let files = load_workflows(&workflow_paths, &base_plan_options(&vars.vars))?;
+    let mut failures = Vec::new();
+    for path in &config_paths {
+        failures.extend(lint_config_file(path).err());
+    }
+    let result = lint_workflows(&workflow_paths, vars, failures.is_empty());
+
+    let Some(exit) = failures.first().map(|failure| failure.exit) else {
+        return result;
+    };
+    failures.extend(result.err());
+    let messages: Vec<String> = failures
+        .into_iter()
+        .map(|failure| failure.message)
+        .collect();
+    Err(Failure {
+        exit,
+        message: messages.join("\n\n"),
+    })
+}
+
+/// Plans all cases of the workflows, and fails with their mistakes if there are any. Otherwise prints their warnings, a line for
+/// each file, and a total unless other files have failed.
+fn lint_workflows(paths: &[PathBuf], vars: &VarArgs, have_others_passed: bool) -> CommandResult {
+    let options = PlanOptions {
+        checks_kubeadm_documents: true,
+        ..base_plan_options(&vars.vars)
+    };
+    let files = load_workflows(paths, &options)?;
     for file in &files {
         print_warnings(file);
     }
 
     let summaries: String = files.iter().map(summarize_file).collect();
     let print_result = stdout::print_text(&summaries);
-    if files.len() > 1 {
+    if files.len() > 1 && have_others_passed {
         stderr::print(&summarize_all_files(&files));
     }
     print_result
@@ -48,7 +73,7 @@ fn summarize_all_files(files: &[WorkflowFile]) -> String {
     format!(
         "{} files, {}: {result}",
         files.len(),
-        pluralize(cases, "case")
+        count_of(cases, "case")
     )
 }
 
@@ -60,8 +85,25 @@ fn lint_config_file(path: &Path) -> CommandResult {
     };
     let options = cluster.plan_options(&[])?;
     let plan = plan_cluster_without_workflow(ClusterSpec::default(), &options)?;
-    for warning in plan.warnings() {
+    let refusals = plan
+        .config
+        .as_ref()
+        .map_or(&[][..], |report| &report.refusals);
+    for warning in plan
+        .warnings()
+        .filter(|warning| !refusals.contains(warning))
+    {
         stderr::warn(make_printable(warning));
+    }
+    if let Some(errors) = plan
+        .config
+        .as_ref()
+        .and_then(ConfigReport::refusals_as_errors)
+    {
+        return Err(Failure {
+            exit: Exit::BadFile,
+            message: make_printable(&errors),
+        });
     }
 
     // The file is always there, because `args` names it.
@@ -78,7 +120,7 @@ fn lint_config_file(path: &Path) -> CommandResult {
     };
     let file = quoted(&path.display().to_string());
     stdout::print_text(&format!(
-        "{}: {format}, which joinder can use{limit}:\n  joinder run {example} --config {file} --offline\n  joinder create cluster --config {file} --offline\n",
+        "{}: {format}, which joinder can use{limit}:\n  joinder run {example} --config {file}\n  joinder create cluster --config {file}\n",
         path.display()
     ))
 }
@@ -105,15 +147,7 @@ fn summarize_file(file: &WorkflowFile) -> String {
     format!(
         "{}: {}, {}\n",
         file.path.display(),
-        pluralize(plans.len(), "case"),
-        pluralize(tasks, "task")
+        count_of(plans.len(), "case"),
+        count_of(tasks, "task")
     )
-}
-
-fn pluralize(count: usize, noun: &str) -> String {
-    if count == 1 {
-        format!("1 {noun}")
-    } else {
-        format!("{count} {noun}s")
-    }
 }

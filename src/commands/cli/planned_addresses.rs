@@ -45,17 +45,21 @@ pub(super) fn print_config_changes(plans: &[&Plan]) {
 /// changes. The text ends with a newline.
 pub(super) fn describe_changes(report: &ConfigReport) -> String {
     let file = report.file.display();
-    if report.changes.is_empty() {
+    if report.addresses.is_empty() && report.changes.is_empty() {
         return format!("{file} has no address that needs to be replaced\n");
     }
 
-    let rows = report.changes.iter().map(|change| {
-        [
-            change.subject.clone(),
-            change.in_file.clone(),
-            change.in_cluster.clone(),
-        ]
-    });
+    let rows = report
+        .addresses
+        .iter()
+        .chain(&report.changes)
+        .map(|change| {
+            [
+                change.subject.clone(),
+                change.in_file.clone(),
+                change.in_cluster.clone(),
+            ]
+        });
     let table = stdout::format_table(
         ["WHAT", "IN THE FILE", "IN THE TEST CLUSTER"],
         rows.collect(),

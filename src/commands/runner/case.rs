@@ -50,6 +50,7 @@ pub async fn run_case(
         context.events.warn(warning.clone());
     }
     warn_if_image_has_other_version(plan, context);
+    record_config_adaptation(plan, context, &case);
 
     let sequence = TaskSequence {
         plan,
@@ -111,6 +112,27 @@ fn warn_if_image_has_other_version(plan: &Plan, context: &CaseContext) {
             image.kubernetes, image.name
         ));
     }
+}
+
+/// Publishes how the cluster differs from the user's configuration file, and keeps what the result depends on.
+fn record_config_adaptation(plan: &Plan, context: &CaseContext, case: &RunningCase<'_>) {
+    let Some(report) = plan.config.as_ref().filter(|_| plan.creates_nodes()) else {
+        return;
+    };
+
+    let mut adaptation = Box::new(report.to_record());
+    // Only the search for an image shows that the file's patch version is not available.
+    if report.has_chosen_version
+        && let Some(named) = &plan.cluster.kubernetes
+        && let Some(image) = &context.images.used
+        && !version_begins_with(&image.kubernetes, named)
+    {
+        adaptation.settings.push("Kubernetes".to_owned());
+    }
+
+    let mut facts = case.facts.borrow_mut();
+    facts.missing_files.clone_from(&adaptation.missing_files);
+    context.events.publish(Event::ConfigAdapted { adaptation });
 }
 
 /// What the tasks of a case have left behind.
@@ -499,6 +521,9 @@ pub(super) fn publish_final_verdicts(decision: Decision<'_>, events: &Bus) -> Ca
     }
     if decision.has_timed_out_by_starvation {
         let verdict = events.read_state(starvation::inconclusive_verdict);
+        events.publish(invariant_event(verdict));
+    }
+    for verdict in decision.missing_file_verdicts {
         events.publish(invariant_event(verdict));
     }
     for bug in decision.absent_bugs {

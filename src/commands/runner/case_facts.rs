@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use joinder_model::event::{
-    CheckId, Damage, ExpectationKey, Judgement, Outcome, StepFailure, Verdict,
+    CheckId, Damage, ExpectationKey, Judgement, MissingFile, Outcome, StepFailure, Verdict,
 };
 use joinder_model::state::ClusterState;
 use joinder_system::clock::Stamp;
@@ -29,6 +29,8 @@ pub(super) struct CaseFacts {
     pub(super) nodes_with_ended_join: BTreeSet<String>,
     /// How many tasks had ended when a signal was noticed.
     pub(super) tasks_before_signal: Option<usize>,
+    /// The files for lack of which the cluster went without settings of the user's configuration.
+    pub(super) missing_files: Vec<MissingFile>,
     /// Whether something could not be removed.
     pub(super) has_leftovers: bool,
 }

@@ -7,7 +7,7 @@ use super::conclusion::Conclusion;
 use super::damage::{DamageReview, is_named_by_shown_bug, review_damage};
 use super::decided_task::{DecidedTask, TaskDecision, TaskFailure};
 use super::starvation;
-use joinder_model::event::{Judgement, Outcome, Verdict};
+use joinder_model::event::{CheckId, Judgement, MissingFile, Outcome, Verdict};
 use joinder_tasks::expect::{Affected, FailedPart, FailedTask, Failure, KnownBad, TaskPass};
 use joinder_tasks::invariant::{Invariant, InvariantVerdict};
 use joinder_tasks::plan::{Plan, Task};
@@ -53,6 +53,8 @@ pub(super) struct Decision<'plan> {
     pub(super) damage: DamageReview,
     /// Whether it is inconclusive instead of failed, because the machine was overloaded.
     pub(super) has_timed_out_by_starvation: bool,
+    /// Why a case without a failure says nothing about the user's configuration.
+    pub(super) missing_file_verdicts: Vec<Judgement>,
 }
 
 /// The verdict on a known failure that did not happen.
@@ -99,10 +101,20 @@ pub(super) fn decide_case<'plan>(plan: &'plan Plan, facts: &CaseFacts) -> Decisi
         && damage.unexpected.is_empty()
         && starvation_explains_all_failures(plan, facts, &tasks, &invariants);
     let failure = failure.filter(|_| !has_timed_out_by_starvation);
+    let first_failure = failure.or_else(|| first_task_that_should_have_failed(&absent_bugs));
+
+    let missing_file_verdicts = if first_failure.is_some() || stopped {
+        Vec::new()
+    } else {
+        let files = facts.missing_files.iter();
+        files.map(judge_missing_file).collect()
+    };
 
     let result = CaseResult {
-        first_failure: failure.or_else(|| first_task_that_should_have_failed(&absent_bugs)),
-        inconclusive: has_timed_out_by_starvation || lacks_evidence,
+        first_failure,
+        inconclusive: has_timed_out_by_starvation
+            || lacks_evidence
+            || !missing_file_verdicts.is_empty(),
         has_leftovers: facts.has_leftovers,
         stopped,
     };
@@ -112,7 +124,18 @@ pub(super) fn decide_case<'plan>(plan: &'plan Plan, facts: &CaseFacts) -> Decisi
         absent_bugs,
         damage,
         has_timed_out_by_starvation,
+        missing_file_verdicts,
     }
+}
+
+/// A case that went without a setting of the user's configuration has not shown that the configuration works.
+fn judge_missing_file(file: &MissingFile) -> Judgement {
+    Judgement::new(
+        CheckId::invariant(None, "config-complete"),
+        Verdict::Inconclusive,
+        "the nodes have each file that the configuration names",
+        file.describe(),
+    )
 }
 
 fn starvation_explains_all_failures(

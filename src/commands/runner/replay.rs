@@ -212,6 +212,11 @@ impl ReplayedCase {
                 self.rejudge_if_evidence_was_added(*index, state);
                 self.finish_task(*index, outcome);
             }
+            Event::ConfigAdapted { adaptation } => {
+                self.facts
+                    .missing_files
+                    .clone_from(&adaptation.missing_files);
+            }
             _ => {}
         }
 

@@ -8,9 +8,9 @@ use serde::{Deserialize, Serialize};
 use super::failure::{FailureFacts, InstallerMistake, UnavailableComponent};
 use super::upstream::kubeadm_args::KubeadmArgs;
 use super::{
-    CasePlan, CheckId, ClientCall, Collected, EtcdMetrics, EtcdSample, Evidence, FaultStatus,
-    Inspection, Judgement, KubeadmCall, MemberId, NodeChange, Notice, Operation, Outcome,
-    ProbeResult, RefusedTraffic, ResourceUsage, Role, SavedLogs, SpanKind, TaskPlan,
+    CasePlan, CheckId, ClientCall, Collected, ConfigAdaptation, EtcdMetrics, EtcdSample, Evidence,
+    FaultStatus, Inspection, Judgement, KubeadmCall, MemberId, NodeChange, Notice, Operation,
+    Outcome, ProbeResult, RefusedTraffic, ResourceUsage, Role, SavedLogs, SpanKind, TaskPlan,
     ThrottlingQuota, WatchNotice,
 };
 use joinder_system::clock::Stamp;
@@ -408,6 +408,10 @@ pub enum Event {
     },
     Warning {
         text: String,
+    },
+    /// The case's cluster is made from a user's configuration file.
+    ConfigAdapted {
+        adaptation: Box<ConfigAdaptation>,
     },
     /// The proxy for the API server could not be started. A `Warning` tells the user.
     ApiCallsUnwatched {

@@ -10,8 +10,8 @@ use super::{
 };
 use crate::event::failure::{FailureFacts, InstallerMistake, UnavailableComponent};
 use crate::event::{
-    Event, EventRecord, Evidence, INVARIANTS_TASK, INVARIANTS_TASK_INDEX, Judgement, Operation,
-    RefusedTraffic, SavedLogs, TaskPlan, UsedImage, Verdict, WatchNotice,
+    ConfigAdaptation, Event, EventRecord, Evidence, INVARIANTS_TASK, INVARIANTS_TASK_INDEX,
+    Judgement, Operation, RefusedTraffic, SavedLogs, TaskPlan, UsedImage, Verdict, WatchNotice,
 };
 use joinder_system::clock::Stamp;
 
@@ -58,6 +58,8 @@ pub struct Case {
     pub has_fast_upgrades: bool,
     /// Variables set on the command line.
     pub vars: Vec<(String, String)>,
+    /// How its cluster differs from the user's configuration file, if it has one.
+    pub config: Option<Box<ConfigAdaptation>>,
 
     pub began: Stamp,
     /// The time that its displayed times are relative to.
@@ -378,6 +380,7 @@ impl Case {
                 });
             }
             Event::TrafficRefused { refused } => self.refused_traffic.clone_from(refused),
+            Event::ConfigAdapted { adaptation } => self.config = Some(adaptation.clone()),
             Event::LogsSaved { logs } => {
                 self.saved_logs = Some(logs.clone());
                 self.inspection_time.get_or_insert(entry.time);

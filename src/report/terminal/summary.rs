@@ -1,6 +1,7 @@
 //! The result of a run, printed at its end: where the time went, what has held, what has failed and why, and how to run a case again. Pure.
 
 use std::cmp::Reverse;
+use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 use super::event_text::case_end_line;
@@ -28,7 +29,7 @@ use joinder_model::state::{
 use joinder_model::text::Account;
 use joinder_model::text::style::{
     StyledLine, Tone, display_width, fit_to_width, join_counts, make_printable, paint_lines,
-    surround_nonempty, truncate_to_width, verdict_label,
+    surround_nonempty, truncate_to_width, verdict_label, wrap_words,
 };
 use joinder_system::clock::human_duration;
 
@@ -66,6 +67,7 @@ pub(crate) fn render_summary(
 
     summary.add_overload();
     summary.add_node_times();
+    summary.add_config_adaptations();
     summary.add_cases();
     if let Some(artifacts) = artifacts {
         summary.add_artifacts(artifacts);
@@ -189,6 +191,21 @@ impl Summary<'_> {
                 self.lines.push(StyledLine::plain(line));
             }
             self.end_paragraph();
+        }
+    }
+
+    /// Names the settings of the user's configuration file that the test clusters did not have as written.
+    fn add_config_adaptations(&mut self) {
+        let mut texts = BTreeSet::new();
+        for config in self.run.cases().filter_map(|case| case.config.as_deref()) {
+            if !config.settings.is_empty() {
+                texts.insert(format!("{}: {}", config.file, config.settings.join(", ")));
+            }
+        }
+
+        for text in texts {
+            let lines = wrap_words(&text, MAX_TEXT_WIDTH);
+            self.add_line(Tone::Plain, "adapted", &lines.join("\n"));
         }
     }
 
@@ -712,7 +729,7 @@ mod tests {
     use std::io;
 
     use super::*;
-    use joinder_model::event::{CallKind, CallOutcome, ClientCall};
+    use joinder_model::event::{CallKind, CallOutcome, ClientCall, ConfigAdaptation};
     use joinder_model::record::FinishError;
     use joinder_model::state::fixture::{RunFixture, final_state, fixture_time};
 
@@ -729,6 +746,23 @@ mod tests {
     fn passed_checks_are_counted_and_failures_come_last() {
         insta::assert_snapshot!("summary_passing", summary_of(&RunFixture::passing()));
         insta::assert_snapshot!("summary_failing", summary_of(&RunFixture::failing()));
+    }
+
+    #[test]
+    fn the_adaptations_of_a_configuration_file_are_listed_once_for_all_cases() {
+        let mut run = final_state(&RunFixture::matrix());
+        for case in &mut run.finished_cases {
+            case.config = Some(Box::new(ConfigAdaptation {
+                file: "mine.yaml".into(),
+                settings: vec!["criSocket".into(), "tokens and keys".into()],
+                missing_files: Vec::new(),
+            }));
+        }
+
+        let summary = render_summary(&run, None, View::Plain, false);
+
+        let line = "adapted      mine.yaml: criSocket, tokens and keys\n";
+        assert_eq!(summary.matches(line).count(), 1, "{summary}");
     }
 
     #[test]

@@ -13,8 +13,8 @@ use super::cluster_planner::{
 use super::join_flags::check_join_flags;
 use super::task_lines::find_task_lines;
 use super::{
-    Language, Plan, Step, Task, UnsupportedPlan, client_load, cluster_checks, faults,
-    ignored_settings, installers, known_bad, task_checker, upgrades,
+    Language, Plan, Step, Task, UnsupportedPlan, client_load, cluster_checks, external_etcd,
+    faults, ignored_settings, installers, known_bad, kubeadm_documents, task_checker, upgrades,
 };
 use crate::expect::KnownBad;
 use crate::fault::Fault;
@@ -144,11 +144,10 @@ pub(super) fn plan_case(
     cluster_checks::warn_of_missing_mount_sources(&mut topology);
     cluster_checks::warn_of_shared_hostnames(&mut topology);
 
-    let mut line_warnings = match &config {
+    let line_warnings = match &config {
         Some(report) => report.warnings.clone(),
         None => Vec::new(),
     };
-    line_warnings.extend(findings.format_warnings());
 
     let mut plan = Plan {
         task_lines: find_task_lines(&workflow.tasks, &KeyPath::default(), &findings),
@@ -179,7 +178,13 @@ pub(super) fn plan_case(
         workflow.cluster.name.as_ref(),
         inputs.cluster.options,
     );
-    check_supported_by_kubernetes(&plan, inputs.cluster.options.is_recorded, &mut findings);
+    let options = inputs.cluster.options;
+    check_supported_by_kubernetes(&plan, options.is_recorded, &mut findings);
+    // Documents with an error would only get it reported a second time.
+    if options.checks_kubeadm_documents && !findings.has_errors() {
+        kubeadm_documents::check_documents(&plan, &workflow.cluster, &mut findings);
+    }
+    plan.line_warnings.extend(findings.format_warnings());
     Ok(plan)
 }
 
@@ -215,6 +220,11 @@ fn check_tasks_and_selectors(
 ) {
     let tasks = &workflow.tasks;
     cluster_checks::check_selected_nodes(&workflow.cluster, topology, tasks, findings);
+    // A flag or a configuration file may have made etcd external.
+    if workflow.cluster.etcd.external.is_none() {
+        let path = KeyPath::default().key("cluster").key("kubeadm");
+        external_etcd::check_settings(&topology.spec, &path, findings);
+    }
     known_bad::check_entries(&workflow.known_bad, tasks, findings);
     check_join_flags(tasks, &workflow.known_bad, &KeyPath::default(), findings);
     task_checker::check_tasks(tasks, topology, &topology.spec, &workflow.load, findings);

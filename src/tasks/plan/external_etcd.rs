@@ -26,7 +26,7 @@ pub(super) fn check_settings(spec: &ClusterSpec, path: &KeyPath, findings: &mut 
     {
         findings.report_with_help(
             path,
-            "`kubeadm` configures a different etcd",
+            "the cluster has an external etcd, but `kubeadm` configures a different one",
             "remove one of them; `etcd.args` sets etcd's flags",
         );
     }
@@ -49,7 +49,7 @@ pub(super) fn check_task(
         findings.report_with_help(
             path,
             message,
-            "remove it, or `etcd.external` or `--etcd-on`",
+            "remove it, or what asks for an external etcd: `--etcd-on`, or `etcd.external` in `cluster` or in the configuration file",
         );
     };
     if step_needs_stacked_etcd(&task.step, placement) {

@@ -13,6 +13,7 @@ mod ignored_settings;
 mod installers;
 mod join_flags;
 mod known_bad;
+mod kubeadm_documents;
 mod options;
 mod suggest;
 mod task;

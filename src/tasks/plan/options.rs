@@ -18,6 +18,10 @@ pub(super) const ETCD_VERSION_VAR: &str = "etcd";
 
 /// What is given in addition to the file.
 #[derive(Clone, Debug, Default)]
+#[expect(
+    clippy::struct_excessive_bools,
+    reason = "each is an option of its own"
+)]
 pub struct PlanOptions {
     /// Replaces the cluster's name.
     pub cluster_name: Option<String>,
@@ -28,6 +32,8 @@ pub struct PlanOptions {
     pub fast_upgrades: bool,
     /// Whether the workflow is that of a recorded run. Its tasks are not checked, because an older joinder may have allowed more.
     pub is_recorded: bool,
+    /// Whether kubeadm's documents are searched for mistakes too, as `lint` does.
+    pub checks_kubeadm_documents: bool,
     pub cluster: ClusterFlags,
     /// The engine's networks. A subnet that is chosen while planning avoids them.
     pub networks: Vec<Network>,

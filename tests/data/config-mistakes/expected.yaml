@@ -43,9 +43,9 @@
 
 - files: [join-bad-token-and-name.yaml]
   command: lint
-  answer: It warns of the CA hash, the token, the key and the node name.
+  answer: It fails for the CA hash, the token, the key and the node name.
   has: '(?s)caCertHashes.*not a token.*not a certificate key.*not a node name'
-  exitCode: 0
+  exitCode: 3
 
 - files: [join-bad-token-and-name.yaml]
   command: explain
@@ -150,8 +150,8 @@
 - files: [cluster-api.yaml]
   command: lint
   answer: It is read and checked.
-  has: '(?s)Cluster API manifest.*no flag --cloud-provider'
-  exitCode: 0
+  has: 'error: .*no flag --cloud-provider'
+  exitCode: 3
 
 - files: [cluster-api.yaml]
   command: explain
@@ -222,4 +222,38 @@
   command: lint
   answer: A placeholder is a warning, as in every other setting.
   has: 'refuses this placeholder'
+  exitCode: 0
+
+- files: [bad-token.yaml]
+  command: lint
+  answer: What kubeadm refuses is an error.
+  has: 'error: kubeadm refuses this, because it is not a token'
+  lacks: 'warning: kubeadm refuses|joinder can use'
+  exitCode: 3
+
+- files: [bad-token.yaml, two-cluster-configurations.yaml, no-endpoint.yaml, workflow-mount-and-host-name.yaml]
+  command: lint
+  answer: The files after a broken one are checked too.
+  has: '(?s)joinder can use.*1 case.*not a token.*ClusterConfiguration twice'
+  lacks: '--offline'
+  exitCode: 3
+
+- files: [external-etcd-and-audit.yaml]
+  command: run join/untimed --dry-run --config
+  answer: etcd stays external.
+  has: 'joinder-etcd-host-3'
+  lacks: 'stacked|192\.0\.2\.21:'
+  exitCode: 0
+
+- files: [external-etcd-and-audit.yaml]
+  command: explore join --dry-run --config
+  answer: A search does not begin without the audit policy.
+  has: 'error: .*--volume FROM:/etc/kubernetes/audit.yaml'
+  exitCode: 2
+
+- files: [kind-one-node.yaml]
+  command: run join/untimed --dry-run --config
+  answer: The added nodes get the audit policy too.
+  has: '(?s)on control-planes.*audit-policy.yaml:/etc/audit/policy.yaml:ro'
+  lacks: 'on cp1'
   exitCode: 0

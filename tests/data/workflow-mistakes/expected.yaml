@@ -123,3 +123,35 @@
   answer: "The help says what to add."
   has: 'version: 2'
   exitCode: 3
+
+- files: [etcd-flags-of-one-node.yaml]
+  command: lint
+  answer: The flags get the same warnings as in a file of their own.
+  has: '(?s)FILE:6: every etcd gets `--advertise-client-urls.*--initial-advertise-peer-urls.*--initial-cluster=.*--name=node-a'
+  exitCode: 0
+
+- files: [refusal-is-expected.yaml]
+  command: lint
+  answer: The wrong phase is the point of the workflow, but the misspelt key is not.
+  has: 'FILE:10: `timeout` is no key here.*did you mean `timeouts`'
+  lacks: 'check-ectd'
+  exitCode: 0
+
+- files: [file-that-kubeadm-refuses.yaml]
+  command: lint
+  answer: The file of a workflow is checked as it is alone.
+  has: 'error: kubeadm refuses this, because it is not a token'
+  exitCode: 3
+
+- files: [stacked-etcd-settings.yaml]
+  command: run --dry-run --config ../config-mistakes/external-etcd-and-audit.yaml
+  answer: kubeadm would get both kinds of etcd.
+  has: 'the cluster has an external etcd, but `kubeadm` configures'
+  exitCode: 3
+
+- files: [capi-with-settings.yaml]
+  command: lint
+  answer: Cluster API has a field for each of these settings.
+  has: '1 case, 1 task'
+  lacks: 'warning'
+  exitCode: 0

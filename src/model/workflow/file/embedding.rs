@@ -15,6 +15,8 @@ struct EmbeddedLine {
     start_in_value: usize,
     start_in_file: usize,
     length: usize,
+    /// Whether the file has a template here, so that offsets within the line mean nothing.
+    is_template: bool,
 }
 
 impl EmbeddedLine {
@@ -49,26 +51,40 @@ fn non_blank_lines(text: &str) -> Vec<TrimmedLine<'_>> {
     lines
 }
 
+/// Returns the first line of `rest` if it has a template, and so differs from the `content` that the value has there.
+fn template_in_place_of<'a>(content: &str, rest: &'a str) -> Option<&'a str> {
+    let rest = rest.trim_start();
+    if rest.starts_with(content) {
+        return None;
+    }
+    let line = rest.lines().next()?.trim_end();
+    (line.contains("{{") && !line.contains(content)).then_some(line)
+}
+
 impl Embedding {
     /// Locates each line of the text `value` in `file_text`, starting at `value_position`.
     ///
     /// The parser has removed the value's indentation, so each line is searched for without its surrounding whitespace.
-    /// Blank lines are skipped, and the search ends at the first line that the file does not contain literally.
+    /// Blank lines are skipped, and the search ends at the first line that the file has neither literally nor as a template.
     pub(super) fn find(value: &str, value_position: Position, file_text: &str) -> Self {
         let mut lines = Vec::new();
         let mut search_from = value_position.start;
 
         for TrimmedLine { start, content } in non_blank_lines(value) {
-            let Some(distance) = file_text[search_from..].find(content) else {
+            let rest = &file_text[search_from..];
+            let template = template_in_place_of(content, rest);
+            let written = template.unwrap_or(content);
+            let Some(distance) = rest.find(written) else {
                 break;
             };
             let start_in_file = search_from + distance;
             lines.push(EmbeddedLine {
                 start_in_value: start,
                 start_in_file,
-                length: content.len(),
+                length: written.len(),
+                is_template: template.is_some(),
             });
-            search_from = start_in_file + content.len();
+            search_from = start_in_file + written.len();
         }
         Self {
             value_position,
@@ -82,6 +98,13 @@ impl Embedding {
         let Some(line) = self.last_line_up_to(inner.start) else {
             return self.value_position;
         };
+        if line.is_template {
+            return Position {
+                file: self.value_position.file,
+                start: line.start_in_file,
+                end: line.start_in_file + line.length,
+            };
+        }
         Position {
             file: self.value_position.file,
             start: line.clamped_offset_in_file(inner.start),

@@ -66,6 +66,41 @@ impl<'a> Findings<'a> {
         content.contains(':').then_some(position)
     }
 
+    /// Parses the YAML documents that the text at a path holds, with their positions in the file. There are none if there is no
+    /// such text, or if it is not YAML.
+    pub fn parse_embedded_yaml(&self, path: &KeyPath) -> Vec<YamlNode> {
+        let Some(node) = self.root.node_at(path) else {
+            return Vec::new();
+        };
+        let Some(scalar) = node.as_scalar() else {
+            return Vec::new();
+        };
+        // The text already counts towards the size of the file, so a copy is charged for it.
+        let mut sources = self.sources.clone();
+        sources
+            .parse_embedded(&scalar.text, node.position)
+            .unwrap_or_default()
+    }
+
+    pub fn has_errors(&self) -> bool {
+        !self.problems.is_empty()
+    }
+
+    pub fn add_errors(&mut self, errors: Vec<Problem>) {
+        self.problems.extend(errors);
+    }
+
+    pub fn add_warnings(&mut self, warnings: Vec<Problem>) {
+        for warning in warnings {
+            let message = match warning.help {
+                Some(help) => format!("{}; {help}", warning.message),
+                None => warning.message,
+            };
+            self.warnings
+                .push((warning.position.unwrap_or(self.root.position), message));
+        }
+    }
+
     /// Notes a likely mistake that does not keep the workflow from running.
     pub fn warn(&mut self, path: &KeyPath, message: impl Into<String>) {
         self.warnings

@@ -1,0 +1,4 @@
+version: 2
+cluster: {kubeadm: ../config-mistakes/bad-token.yaml}
+tasks:
+- {name: init, init: {}}
