@@ -81,8 +81,8 @@ fn a_wrong_guess_gets_the_right_command() {
         ("explore join --budget 1d", 2, "as in 24h"),
         (
             "explore join v1.37 --image node:v1.35.0 --dry-run",
-            0,
-            "VERSION changes nothing",
+            2,
+            "VERSION would change nothing",
         ),
         (
             "run join/first --kubeadm . --dry-run",

@@ -480,6 +480,21 @@ fn an_engine_that_cannot_create_a_node_is_exit_4_in_the_engines_words() {
 }
 
 #[test]
+fn a_case_that_is_named_after_another_version_than_its_image_has_is_refused() {
+    const MINE: &str = r#"{"Id":"sha256:1","RepoTags":["mine:1"],"Config":{"Labels":{"io.joinder.kubernetes":"v1.36.3","io.joinder.etcd":"3.6.16"}}}"#;
+    let engine = ScriptedEngine::new(&[("GET", "/images/mine/json", 200, MINE)]);
+    let workflow = "{version: 2, matrix: {kubernetes: [v1.35]}, cluster: {kubernetes: '{{ .vars.kubernetes }}'},
+                     tasks: [{name: init, init: {}}]}";
+    std::fs::write(engine.dir.path().join("w.yaml"), workflow).expect("written");
+
+    let output = engine.joinder(&["run", "w.yaml", "--image", "mine"]);
+
+    let text = combined_output(&output);
+    assert_eq!(output.status.code(), Some(2), "{text}");
+    assert_contains(&text, "would test another version");
+}
+
+#[test]
 fn lists_of_nothing_are_data_too() {
     let engine = ScriptedEngine::new(&[]);
 

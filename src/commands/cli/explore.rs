@@ -139,7 +139,9 @@ pub(super) async fn explore(args: &ExploreArgs) -> CommandResult {
     let preview = args.load_job(&Placement::Here, &earlier_jobs).await?;
     let cluster = args.cluster_options(&preview.explored)?;
     if args.version.is_some() && cluster.image.is_some() && cluster.config.is_none() {
-        stderr::warn("VERSION changes nothing: --image has its own version");
+        let message =
+            "VERSION would change nothing, because --image has its own; leave one of them out";
+        return Err(UsageError(message.to_owned()).into());
     }
     stderr::warn_each(&preview.explored.main_task().describe_omitted_checks());
     check_config_is_complete(&preview.explored.plan)?;
@@ -379,6 +381,9 @@ async fn explore_on_pods(
     // The journal need not show that, because a part can have trials that no other part knows of.
     if !collected.is_complete {
         merged.conclusions.push(Conclusion::Unfinished);
+    }
+    if collected.has_leftovers {
+        merged.conclusions.push(Conclusion::Leftovers);
     }
     let exit = print_summary(&merged);
 

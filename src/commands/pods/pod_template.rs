@@ -57,6 +57,8 @@ enum TemplateError {
         "`spec.containers` has no container named {JOINDER_CONTAINER}; start from the output of --dry-run"
     )]
     NoContainer,
+    #[error("remove `namespace: {0}`; the Job runs in the namespace of kubectl's current context")]
+    Namespace(String),
     #[error("`{0}` must be a list")]
     NoList(&'static str),
 }
@@ -98,6 +100,9 @@ impl PodTemplate {
         if document.to_string().contains(MASK) {
             return Err(TemplateError::MaskedSecret);
         }
+        if let Some(namespace) = document["metadata"]["namespace"].as_str() {
+            return Err(TemplateError::Namespace(namespace.to_owned()));
+        }
         // A whole Job is accepted too, so that the user can edit the output of `--dry-run` and pass it back.
         let pod = document.pointer("/spec/template").unwrap_or(&document);
         if let Some(key) = find_unknown_key(pod) {
@@ -109,7 +114,7 @@ impl PodTemplate {
         let mut template = Self {
             pod: json!({"metadata": metadata, "spec": pod["spec"]}),
             container_index,
-            warnings: describe_ignored_settings(&document, pod),
+            warnings: describe_ignored_settings(pod),
         };
         template.add_required_settings(image)?;
         Ok(template)
@@ -189,13 +194,8 @@ fn parse_single_document(text: &str) -> Result<Value, TemplateError> {
     }
 }
 
-fn describe_ignored_settings(document: &Value, pod: &Value) -> Vec<String> {
+fn describe_ignored_settings(pod: &Value) -> Vec<String> {
     let mut warnings = Vec::new();
-    if let Some(namespace) = document["metadata"]["namespace"].as_str() {
-        warnings.push(format!(
-            "`namespace: {namespace}` is ignored; the Job runs in the namespace of kubectl's current context"
-        ));
-    }
     if pod["spec"]["restartPolicy"]
         .as_str()
         .is_some_and(|policy| policy != "Never")
@@ -285,12 +285,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_namespace_that_is_not_followed_gets_a_warning() {
+    fn a_namespace_that_would_not_be_followed_is_refused() {
         let text = "{metadata: {namespace: ci}, spec: {containers: [{name: joinder}]}}";
 
-        let warnings = PodTemplate::parse(text, None).unwrap().warnings;
+        let result = PodTemplate::parse(text, None);
 
-        assert!(warnings[0].contains("`namespace: ci` is ignored"));
+        assert!(matches!(result, Err(TemplateError::Namespace(_))));
         assert!(PodTemplate::load(None, None).unwrap().warnings.is_empty());
     }
 

@@ -113,6 +113,17 @@
   answer: Nothing is left of the upgrade.
   has: 'upgrades from v1.37 to v1.37, not from v1.36'
 
+- files: [version-only-in-tasks.yaml]
+  command: run --dry-run --kubernetes v1.35
+  answer: Refused, because the nodes would have the default version.
+  has: 'the nodes would not get that version'
+  exitCode: 3
+
+- files: [install-plugin-replaced.yaml]
+  answer: Refused, because nothing would keep Ansible on the test nodes.
+  has: 'this replaces the plugin'
+  exitCode: 3
+
 - files: [fixed-image.yaml]
   answer: Both cases would test the same image.
   has: '(?s)because `image` does.*its tag says v1.35.0, not v1.37'
