@@ -14,5 +14,6 @@ mod schema;
 #[cfg(feature = "schema-tests")]
 mod schema_validator;
 mod scripts;
+mod secrets;
 mod stub_machine;
 mod verifiers;

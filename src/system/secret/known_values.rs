@@ -3,14 +3,14 @@
 use std::borrow::Cow;
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
+use std::ops::Range;
 use std::sync::{LazyLock, Mutex};
 
-use base64::Engine;
-use base64::engine::general_purpose::STANDARD;
 use gtmpl_ng::{Func, Value, funcs};
 
+use super::base64_forms::{encode_at_each_offset, find_encoded_secrets};
 use super::ordinary_values::is_harmless_value;
-use super::replacement::MASK;
+use super::replacement::{MASK, mask_ranges};
 use super::secret_formats::PEM_DASHES;
 use super::secret_names::is_secret_variable;
 use crate::{env, lock};
@@ -18,17 +18,72 @@ use crate::{env, lock};
 /// Shorter lines of a secret, such as the brackets of a JSON file, are not masked alone.
 const MIN_LINE_LENGTH: usize = 12;
 
-/// The longest first, because one secret may contain another.
-type Spellings = BTreeSet<(Reverse<usize>, String)>;
-
-static KNOWN_SECRETS: LazyLock<Mutex<Spellings>> =
+static KNOWN_SECRETS: LazyLock<Mutex<SecretValues>> =
     LazyLock::new(|| Mutex::new(secrets_in_environment()));
 
-fn secrets_in_environment() -> Spellings {
-    let mut secrets = Spellings::new();
+/// Secrets, in the forms in which they can appear in a text.
+#[derive(Clone, Default)]
+pub(super) struct SecretValues {
+    /// The longest first, because one secret may contain another.
+    spellings: BTreeSet<(Reverse<usize>, String)>,
+    base64_forms: BTreeSet<String>,
+}
+
+impl SecretValues {
+    /// Adds a value as it is, and in base64.
+    pub(super) fn add(&mut self, value: &str) {
+        self.add_spelling(value.to_owned());
+        self.base64_forms.extend(encode_at_each_offset(value));
+    }
+
+    /// Also adds what escaping makes of a value. One that is too short or too common to be masked is ignored.
+    fn add_in_each_spelling(&mut self, untrimmed: &str) {
+        let value = untrimmed.trim();
+        if is_harmless_value(value) {
+            return;
+        }
+
+        self.add(value);
+        for spelling in list_other_spellings(value) {
+            self.add_spelling(spelling);
+        }
+    }
+
+    fn add_spelling(&mut self, spelling: String) {
+        self.spellings.insert((Reverse(spelling.len()), spelling));
+    }
+
+    /// The result is borrowed if the text has none of the values.
+    pub(super) fn mask<'a>(&self, text: &'a str) -> Cow<'a, str> {
+        let mut masked = Cow::Borrowed(text);
+        let encoded = find_encoded_secrets(text, &self.base64_forms);
+        if !encoded.is_empty() {
+            masked = Cow::Owned(mask_ranges(text, encoded));
+        }
+
+        for (_length, secret) in &self.spellings {
+            if masked.contains(secret.as_str()) {
+                masked = Cow::Owned(masked.replace(secret, MASK));
+            }
+        }
+        masked
+    }
+
+    fn find(&self, text: &str) -> Vec<Range<usize>> {
+        let mut secrets = find_encoded_secrets(text, &self.base64_forms);
+        for (_length, secret) in &self.spellings {
+            let matches = text.match_indices(secret.as_str());
+            secrets.extend(matches.map(|(start, _)| start..start + secret.len()));
+        }
+        secrets
+    }
+}
+
+fn secrets_in_environment() -> SecretValues {
+    let mut secrets = SecretValues::default();
     for (name, value) in env::all_vars() {
         if is_secret_variable(&name) {
-            secrets.extend(spellings(&value));
+            secrets.add_in_each_spelling(&value);
         }
     }
     secrets
@@ -43,25 +98,12 @@ pub fn remember_variable(name: &str, value: &str) {
 
 /// Masks a value everywhere from now on, unless it is too short or too common to be a secret.
 pub fn remember(value: &str) {
-    let spellings = spellings(value);
-    lock(&KNOWN_SECRETS).extend(spellings);
+    lock(&KNOWN_SECRETS).add_in_each_spelling(value);
 }
 
-/// Lists the forms in which a secret can appear in a text, so that each can be masked. The result is empty if the value
-/// is too short or too common to be masked.
-fn spellings(untrimmed: &str) -> Spellings {
-    let value = untrimmed.trim();
-    if is_harmless_value(value) {
-        return Spellings::new();
-    }
-
+fn list_other_spellings(value: &str) -> Vec<String> {
     let escaped_for_single_quotes = value.replace('\'', r"'\''");
-    let mut forms = vec![
-        value.to_owned(),
-        STANDARD.encode(value),
-        escaped_for_single_quotes,
-        escaped_for_double_quotes(value),
-    ];
+    let mut forms = vec![escaped_for_single_quotes, escaped_for_double_quotes(value)];
     forms.extend(escaped_by_templates(value));
 
     // Of a secret with several lines, a single line may appear alone.
@@ -70,20 +112,13 @@ fn spellings(untrimmed: &str) -> Spellings {
             forms.push(line.to_owned());
         }
     }
-    order_longest_first(forms)
+    forms
 }
 
 /// The value as Rust's `{:?}` prints it, without the quotes around it.
 fn escaped_for_double_quotes(value: &str) -> String {
     let quoted = format!("{value:?}");
     quoted[1..quoted.len() - 1].to_owned()
-}
-
-fn order_longest_first(forms: Vec<String>) -> Spellings {
-    forms
-        .into_iter()
-        .map(|form| (Reverse(form.len()), form))
-        .collect()
 }
 
 /// What the template functions `urlquery`, `html` and `js` make of a value.
@@ -106,19 +141,20 @@ fn is_secret_line(line: &str) -> bool {
     line.len() >= MIN_LINE_LENGTH && !line.starts_with(PEM_DASHES) && !is_harmless_value(line)
 }
 
-/// Masks each secret value that this process knows, the longest first. The result is borrowed if the text has none.
+/// Masks each secret value that this process knows. The result is borrowed if the text has none.
 pub(super) fn mask_known_secrets(text: &str) -> Cow<'_, str> {
-    let mut masked = Cow::Borrowed(text);
-    for (_length, secret) in lock(&KNOWN_SECRETS).iter() {
-        if masked.contains(secret.as_str()) {
-            masked = Cow::Owned(masked.replace(secret, MASK));
-        }
-    }
-    masked
+    lock(&KNOWN_SECRETS).mask(text)
+}
+
+pub(super) fn find_known_secrets(text: &str) -> Vec<Range<usize>> {
+    lock(&KNOWN_SECRETS).find(text)
 }
 
 #[cfg(test)]
 mod tests {
+    use base64::Engine;
+    use base64::engine::general_purpose::STANDARD;
+
     use super::*;
 
     #[test]

@@ -4,10 +4,7 @@
 
 use std::ops::Range;
 
-use base64::Engine;
-use base64::engine::general_purpose::STANDARD;
-
-use super::known_values::mask_known_secrets;
+use super::known_values::{SecretValues, mask_known_secrets};
 use super::mask_text::mask;
 use super::name_value_pairs::{find_trailing_name, mask_named_values};
 use super::replacement::MASK;
@@ -28,19 +25,18 @@ const PEM_WIDTH: usize = 64;
 /// Replaces known secrets and texts that look like secrets.
 #[derive(Clone, Default)]
 pub struct Redactor {
-    secrets: Vec<String>,
+    secrets: SecretValues,
 }
 
 impl Redactor {
     /// A redactor that replaces these secrets, and also their base64 forms, which Kubernetes' Secret objects contain. Empty secrets
     /// are ignored.
     pub fn new(secrets: impl IntoIterator<Item = String>) -> Self {
-        let secrets = secrets
-            .into_iter()
-            .filter(|secret| !secret.is_empty())
-            .flat_map(|secret| [STANDARD.encode(&secret), secret])
-            .collect();
-        Self { secrets }
+        let mut redactor = Self::default();
+        for secret in secrets.into_iter().filter(|secret| !secret.is_empty()) {
+            redactor.secrets.add(&secret);
+        }
+        redactor
     }
 
     /// Returns a complete text, of one line or many, with its secrets masked.
@@ -88,7 +84,7 @@ impl Redactor {
 /// Redacts the lines of one stream. Needs state, since a key spans several lines.
 #[derive(Clone)]
 pub struct LineRedactor<'a> {
-    secrets: &'a [String],
+    secrets: &'a SecretValues,
     /// Where the last line ended.
     pem_block: PemBlock,
     /// The end of a long line, which may turn out to be part of a secret.
@@ -162,15 +158,11 @@ impl LineRedactor<'_> {
     /// Masks the secrets whose values are known beforehand: those that this redactor was created with, and optionally
     /// those of the whole process, such as the value of an environment variable `API_TOKEN`.
     fn mask_listed_secrets(&self, line: &str) -> String {
-        let mut masked = if self.masks_process_secrets {
-            mask_known_secrets(line).into_owned()
+        if self.masks_process_secrets {
+            self.secrets.mask(&mask_known_secrets(line)).into_owned()
         } else {
-            line.to_owned()
-        };
-        for secret in self.secrets {
-            masked = masked.replace(secret, MASK);
+            self.secrets.mask(line).into_owned()
         }
-        masked
     }
 
     /// Masks the secrets in the front part of a line that will continue, and returns that part. The back part may be
@@ -400,6 +392,9 @@ fn ends_value(c: char) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use base64::Engine;
+    use base64::engine::general_purpose::STANDARD;
+
     use super::*;
 
     const TOKEN: &str = "abcdef.0123456789abcdef";

@@ -1,11 +1,14 @@
 //! Masks the secrets in one complete text, by all rules.
 
 use std::borrow::Cow;
+use std::ops::Range;
 
-use super::known_values::mask_known_secrets;
-use super::name_value_pairs::mask_named_values;
+use super::known_values::{find_known_secrets, mask_known_secrets};
+use super::name_value_pairs::{find_named_values, mask_named_values};
 use super::ordinary_values::MIN_LENGTH;
-use super::secret_formats::{mask_private_keys, mask_secret_words};
+use super::secret_formats::{
+    find_private_keys, find_secret_words, mask_private_keys, mask_secret_words,
+};
 use crate::terminal::without_colours;
 
 /// Replaces each secret in a text with a mask. The result is `Cow::Owned` if a secret was found, and `Cow::Borrowed`
@@ -37,6 +40,18 @@ fn apply_masking_rules(text: &str) -> Cow<'_, str> {
         }
     }
     masked
+}
+
+/// The positions of what [`mask`] replaces in a text without colours, for a caller that must keep track of its own positions. They are in
+/// no order, and may overlap.
+pub fn find_secrets(text: &str) -> Vec<Range<usize>> {
+    let rules = [
+        find_known_secrets,
+        find_private_keys,
+        find_secret_words,
+        find_named_values,
+    ];
+    rules.iter().flat_map(|rule| rule(text)).collect()
 }
 
 #[cfg(test)]

@@ -9,7 +9,7 @@ use base64::engine::general_purpose::STANDARD;
 use super::ordinary_values::{
     is_ordinary_in_text, is_placeholder, reads_like_a_flag, reads_like_a_message,
 };
-use super::replacement::MASK;
+use super::replacement::{MASK, mask_ranges, shift_range};
 use super::secret_names::{NAME_HINTS, is_flag, is_in_capitals, is_secret_name, takes_login};
 use super::value_bounds::{QUOTING, find_leading_value, first_word};
 
@@ -25,21 +25,7 @@ const MIN_RANDOM_LENGTH: usize = 16;
 /// mask.
 pub(super) fn mask_named_values(text: &str) -> Option<String> {
     let secret_ranges = find_named_values(text);
-    if secret_ranges.is_empty() {
-        return None;
-    }
-
-    let mut masked = String::new();
-    let mut copied_up_to = 0;
-    for secret in secret_ranges {
-        if secret.start >= copied_up_to {
-            masked.push_str(&text[copied_up_to..secret.start]);
-            masked.push_str(MASK);
-        }
-        copied_up_to = copied_up_to.max(secret.end);
-    }
-    masked.push_str(&text[copied_up_to..]);
-    Some(masked)
+    (!secret_ranges.is_empty()).then(|| mask_ranges(text, secret_ranges))
 }
 
 /// The positions of the values that follow the name of a secret, as in `TOKEN=x`, and of passwords in URLs. They are in order, but
@@ -79,11 +65,6 @@ fn find_secret_after_word(text: &str, word: &Range<usize>) -> Option<Range<usize
         None => find_secret_value(&text[word.clone()], after_word)?,
     };
     Some(shift_range(secret, word.end))
-}
-
-/// Converts a range within a slice that begins at `offset` of a text into a range within that text.
-fn shift_range(range: Range<usize>, offset: usize) -> Range<usize> {
-    offset + range.start..offset + range.end
 }
 
 fn is_name_char(c: char) -> bool {
@@ -152,6 +133,20 @@ fn find_secret_value(name: &str, after_name: &str) -> Option<Range<usize>> {
         || pair.has_object_or_list()
         || (name == "auth" && !is_encoded_login(pair.value));
     (pair.is_assignment() && !is_ordinary).then_some(pair.value_range)
+}
+
+/// Finds the secret with which `from_argument` begins, if that is known to be the argument after `flag`.
+pub fn find_secret_argument(flag: &str, from_argument: &str) -> Option<Range<usize>> {
+    if !is_flag(flag) || !(is_secret_name(flag) || takes_login(flag)) {
+        return None;
+    }
+
+    let range = find_leading_value(from_argument)?;
+    let argument = &from_argument[range.clone()];
+    if takes_login(flag) {
+        return Some(shift_range(find_login_password(argument)?, range.start));
+    }
+    (!is_ordinary_in_text(argument) && !reads_like_a_flag(argument)).then_some(range)
 }
 
 /// The position of `VALUE` in `: Basic VALUE`, which follows the name of the header.

@@ -30,8 +30,8 @@ pub(super) fn is_harmless_value(value: &str) -> bool {
         || value.contains(MASK)
 }
 
-/// Like [`is_harmless_value`], for a value whose end is uncertain, as that of `nil` in `Secret:nil,NFS:nil`.
-pub(super) fn is_ordinary_in_text(value: &str) -> bool {
+/// Like `is_harmless_value`, for a value whose end is uncertain, as that of `nil` in `Secret:nil,NFS:nil`.
+pub fn is_ordinary_in_text(value: &str) -> bool {
     // Another rule may have masked only a part of it.
     if value.contains(MASK) {
         return value.trim_end_matches(['.', ':']) == MASK;

@@ -1,10 +1,13 @@
 //! Random passwords in each form that is masked.
 
-use proptest::prelude::{Strategy, proptest};
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use proptest::collection::vec;
+use proptest::prelude::{Strategy, any, proptest};
 use proptest::test_runner::Config;
 use serde_json::json;
 
-use super::{MASK, Redactor, mask, mask_json, remember_from};
+use super::{MASK, Redactor, mask, mask_json, remember, remember_from};
 use crate::arbitrary::seeded;
 
 /// `§` stands for the password.
@@ -74,6 +77,16 @@ fn assert_is_masked(form: &str, password: &str) {
     }
 }
 
+/// How many bytes of `secret` can be decoded from `masked`, if the secret was encoded at `offset` in lines of `width` characters.
+fn count_readable_bytes(masked: &str, width: usize, offset: usize, secret: &str) -> usize {
+    let bytes_per_line = width / 4 * 3;
+    let readable_lines = masked.lines().enumerate().filter(|(_, line)| *line != MASK);
+    readable_lines
+        .flat_map(|(index, _)| index * bytes_per_line..(index + 1) * bytes_per_line)
+        .filter(|byte| (offset..offset + secret.len()).contains(byte))
+        .count()
+}
+
 proptest! {
     #![proptest_config(Config { cases: 400, ..seeded() })]
 
@@ -101,6 +114,38 @@ proptest! {
     }
 
     #[test]
+    fn a_known_password_is_masked_in_base64_at_each_offset(
+        password in passwords("[!-~]{10,60}"),
+        before in vec(any::<u8>(), 2..9),
+        after in vec(any::<u8>(), 0..9),
+    ) {
+        let redactor = Redactor::new([password.clone()]);
+        for skipped in 0..3 {
+            let encoded = STANDARD.encode([&before[skipped..], password.as_bytes(), &after].concat());
+
+            assert_eq!(redactor.redact(&format!("data={encoded}, x")), format!("data={MASK}, x"));
+        }
+    }
+
+    /// Where a line has only a few characters of it, they cannot be told from others.
+    #[test]
+    fn a_known_password_is_masked_in_wrapped_base64(
+        password in passwords("[!-~]{10,200}"),
+        before in vec(any::<u8>(), 0..120),
+        after in vec(any::<u8>(), 0..9),
+    ) {
+        let redactor = Redactor::new([password.clone()]);
+        let encoded = STANDARD.encode([&before, password.as_bytes(), &after].concat());
+        for width in [60, 64, 76] {
+            let lines: Vec<_> = encoded.as_bytes().chunks(width).map(String::from_utf8_lossy).collect();
+
+            let masked = redactor.redact(&lines.join("\n"));
+
+            assert!(count_readable_bytes(&masked, width, before.len(), &password) <= 6, "{masked}");
+        }
+    }
+
+    #[test]
     fn a_password_in_data_is_masked(password in passwords("[!-~][ -~]{9,30}")) {
         let data = |password: &str, login: &str| {
             json!([["--password", password], ["--user", login], {"name": "DB_PASSWORD", "value": password}])
@@ -122,4 +167,13 @@ fn a_known_secret_does_not_unmask_a_password_that_begins_with_it() {
     remember_from(&"A_PASS=known4713");
 
     assert_eq!(mask("B_PASS=known4713)Tail"), format!("B_PASS={MASK}"));
+}
+
+#[test]
+fn a_remembered_password_is_masked_in_base64_with_its_user_and_a_line_feed() {
+    remember("encoded4715");
+
+    for login in ["encoded4715\n", "bot:encoded4715", "bot1:encoded4715\n"] {
+        assert_eq!(mask(&STANDARD.encode(login)), MASK);
+    }
 }

@@ -6,7 +6,7 @@ use std::ops::Range;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD_NO_PAD;
 
-use super::replacement::MASK;
+use super::replacement::{mask_ranges, shift_range};
 
 pub(super) const PEM_DASHES: &str = "-----";
 pub(super) const PEM_BEGIN: &str = "-----BEGIN ";
@@ -28,31 +28,47 @@ const MIN_WEB_TOKEN_LENGTH: usize = 40;
 
 /// Masks the bodies of the private keys in PEM that a text of one line or many contains. `None` if there is nothing to mask.
 pub(super) fn mask_private_keys(text: &str) -> Option<String> {
-    if !text.contains(PRIVATE_KEY_LABEL_END) {
+    let bodies = find_private_keys(text);
+    if bodies.is_empty() {
         return None;
     }
 
-    let masked = if text.contains(PEM_END) {
-        mask_between_key_markers(text)
-    } else {
-        // There is no `-----END`, as when a message only quotes `-----BEGIN PRIVATE KEY-----`. Masking all that follows
-        // would hide ordinary text, so each line is judged separately.
-        text.split_inclusive('\n')
-            .map(mask_line_of_unfinished_key)
-            .collect()
-    };
+    let masked = mask_ranges(text, bodies);
     if masked == text { None } else { Some(masked) }
 }
 
-/// Masks one line of a text in which a private key begins but does not end. A line that is one long word of base64 is
-/// masked entirely. In any other line, only what follows a key's `-----BEGIN` marker is masked.
-fn mask_line_of_unfinished_key(line: &str) -> String {
+/// The positions of the bodies of the private keys in PEM.
+pub(super) fn find_private_keys(text: &str) -> Vec<Range<usize>> {
+    if !text.contains(PRIVATE_KEY_LABEL_END) {
+        return Vec::new();
+    }
+    if text.contains(PEM_END) {
+        return find_between_key_markers(text);
+    }
+
+    // There is no `-----END`, as when a message only quotes `-----BEGIN PRIVATE KEY-----`. Masking all that follows
+    // would hide ordinary text, so each line is judged separately.
+    let mut bodies = Vec::new();
+    let mut line_start = 0;
+    for line in text.split_inclusive('\n') {
+        for body in find_in_line_of_unfinished_key(line) {
+            bodies.push(shift_range(body, line_start));
+        }
+        line_start += line.len();
+    }
+    bodies
+}
+
+/// For one line of a text in which a private key begins but does not end. A line that is one long word of base64 is secret
+/// entirely. In any other line, only what follows a key's `-----BEGIN` marker is.
+fn find_in_line_of_unfinished_key(line: &str) -> Vec<Range<usize>> {
     let body = line.trim();
     let is_body = body.len() > BOOTSTRAP_TOKEN_LENGTH && body.chars().all(is_base64_char);
     if is_body {
-        line.replace(body, MASK)
+        let indentation = line.len() - line.trim_start().len();
+        vec![shift_range(0..body.len(), indentation)]
     } else {
-        mask_between_key_markers(line)
+        find_between_key_markers(line)
     }
 }
 
@@ -73,17 +89,20 @@ pub(super) fn mask_secret_words(text: &str) -> Option<String> {
 /// Masks what stands between the `-----BEGIN` and `-----END` markers of each private key in a text. If the end marker
 /// is missing, the rest of the text is masked. Other PEM blocks, such as certificates, stay.
 pub(super) fn mask_between_key_markers(text: &str) -> String {
-    let mut masked = String::new();
-    let mut rest = text;
+    mask_ranges(text, find_between_key_markers(text))
+}
 
-    while let Some(body) = find_private_key_body(rest) {
-        masked.push_str(&rest[..body.start]);
+fn find_between_key_markers(text: &str) -> Vec<Range<usize>> {
+    let mut bodies = Vec::new();
+    let mut search_start = 0;
+    while let Some(body) = find_private_key_body(&text[search_start..]) {
+        let body = shift_range(body, search_start);
+        search_start = body.end;
         if !body.is_empty() {
-            masked.push_str(MASK);
+            bodies.push(body);
         }
-        rest = &rest[body.end..];
     }
-    masked + rest
+    bodies
 }
 
 /// Finds what stands between the `-----BEGIN` and `-----END` markers of the first private key in a text. If the end
@@ -119,21 +138,23 @@ fn find_pem_body(text: &str) -> Option<usize> {
 
 /// Masks the words that are recognised as secrets by their format alone: bootstrap tokens, JSON web tokens, private keys in base64.
 pub(super) fn mask_each_secret_word(line: &str) -> String {
-    let mut masked = String::with_capacity(line.len());
-    for word_and_separator in line.split_inclusive(ends_word) {
+    mask_ranges(line, find_secret_words(line))
+}
+
+pub(super) fn find_secret_words(text: &str) -> Vec<Range<usize>> {
+    let mut secrets = Vec::new();
+    let mut word_start = 0;
+    for word_and_separator in text.split_inclusive(ends_word) {
         let word = word_and_separator.trim_end_matches(ends_word);
         // After a backslash, the word's first letter may belong to an escape such as `\n`.
-        let follows_backslash = masked.ends_with('\\');
+        let follows_backslash = text[..word_start].ends_with('\\');
 
         if let Some(secret) = find_secret_in_word(word, follows_backslash) {
-            masked.push_str(&word_and_separator[..secret.start]);
-            masked.push_str(MASK);
-            masked.push_str(&word_and_separator[secret.end..]);
-        } else {
-            masked.push_str(word_and_separator);
+            secrets.push(shift_range(secret, word_start));
         }
+        word_start += word_and_separator.len();
     }
-    masked
+    secrets
 }
 
 fn ends_word(c: char) -> bool {

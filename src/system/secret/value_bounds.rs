@@ -13,7 +13,7 @@ const MAX_POSSIBLE_VALUES: usize = 8;
 
 /// Finds the position of the value with which `text` begins, without its quotes: that of `abc` in `abc, def`, in `"abc"`
 /// and in `\"abc\"`. Returns `None` if a blank follows the opening quote.
-pub(super) fn find_leading_value(text: &str) -> Option<Range<usize>> {
+pub fn find_leading_value(text: &str) -> Option<Range<usize>> {
     let Some(after_quote) = text.trim_start_matches('\\').strip_prefix(['"', '\'']) else {
         return Some(0..measure_unquoted_value(text));
     };

@@ -1,14 +1,12 @@
 //! Displays errors with `file:line:column`, the line, a caret, and advice.
 
-use std::borrow::Cow;
 use std::fmt;
-use std::ops::Range;
 
 use annotate_snippets::{AnnotationKind, Group, Level, Renderer, Snippet};
 
+use super::masked_file::MaskedFile;
 use super::{Position, Problem, Sources};
 use crate::workflow::limits::MAX_PROBLEMS;
-use joinder_system::secret::mask;
 
 /// Further errors are only counted.
 const MAX_DISPLAYED_PROBLEMS: usize = 50;
@@ -102,13 +100,10 @@ impl Problems {
 
     /// One error in the style of rustc: the message, the source line with a caret, advice, and the other places that have the same error.
     fn render(&self, problem: &DistinctProblem<'_>) -> String {
-        let mut group = annotate(Level::ERROR, problem.first, &self.sources);
-        if !problem.repetitions.is_empty() {
-            let note = self.describe_repetitions(&problem.repetitions);
-            group = group.element(Level::NOTE.message(note));
-        }
+        let has_repetitions = !problem.repetitions.is_empty();
+        let note = has_repetitions.then(|| self.describe_repetitions(&problem.repetitions));
 
-        let text = Renderer::plain().render(&[group]);
+        let text = render_problem(Level::ERROR, problem.first, note, &self.sources);
         // If the error is about another file that the workflow names, the errors in that file follow.
         match &problem.first.errors_in_named_file {
             Some(errors) => format!("{text}\n\n{errors}"),
@@ -136,48 +131,46 @@ impl Problems {
 /// Renders a warning with its source line and a caret. The word `warning` is left out, because it is added when the
 /// text is shown.
 pub fn render_warning(warning: &Problem, sources: &Sources) -> String {
-    Renderer::plain().render(&[annotate(Level::WARNING.no_name(), warning, sources)])
+    render_problem(Level::WARNING.no_name(), warning, None, sources)
 }
 
-/// Builds the parts of a diagnostic for the renderer: the message, the source line with a caret, and the advice.
-fn annotate<'a>(level: Level<'a>, problem: &'a Problem, sources: &'a Sources) -> Group<'a> {
-    let mut group = Group::with_title(level.primary_title(problem.message.as_str()));
-    if let Some(position) = problem.position {
-        let (text, span) = mask_up_to_end_of(sources.text(position.file), position);
-        let snippet = Snippet::source(text)
-            .path(sources.name(position.file))
-            .annotation(AnnotationKind::Primary.span(span));
-        group = group.element(snippet);
-    }
-    if let Some(help) = &problem.help {
-        group = group.element(Level::HELP.message(help.as_str()));
-    }
-    group
+/// Renders the message, the source line with a caret, the advice and a note, without the secrets of the file.
+fn render_problem(
+    level: Level<'_>,
+    problem: &Problem,
+    note: Option<String>,
+    sources: &Sources,
+) -> String {
+    let Some(position) = problem.position else {
+        let title = Group::with_title(level.primary_title(problem.message.as_str()));
+        return render_with_footers(title, problem.help.clone(), note);
+    };
+
+    let file = MaskedFile::new(sources.text(position.file));
+    let message = file.mask_message(&problem.message, position);
+    let help = problem
+        .help
+        .as_ref()
+        .map(|help| file.mask_message(help, position));
+    let caret = file.translate(position);
+    let snippet = Snippet::source(file.text())
+        .path(sources.name(position.file))
+        .annotation(AnnotationKind::Primary.span(caret.start..caret.end));
+    let group = Group::with_title(level.primary_title(message)).element(snippet);
+    let text = render_with_footers(group, help, note);
+
+    // The renderer counts columns in the masked line, and an editor in the real one.
+    let line = sources.format_line(position);
+    let masked_place = format!("--> {line}:{}\n", caret.column_in(file.text()));
+    let real_place = format!("--> {}\n", sources.format_line_and_column(position));
+    text.replacen(&masked_place, &real_place, 1)
 }
 
-/// Secrets are masked when a message is printed. That would move the text away from its caret, so those before it are masked now.
-fn mask_up_to_end_of(text: &str, position: Position) -> (Cow<'_, str>, Range<usize>) {
-    let line_start = text[..position.start]
-        .rfind('\n')
-        .map_or(0, |index| index + 1);
-    let before = mask(&text[line_start..position.start]);
-    let including = mask(&text[line_start..position.end]);
-
-    // Half a secret would no longer be recognized.
-    let whole_line = mask(text[line_start..].lines().next().unwrap_or_default());
-    let is_safe = including.starts_with(&*before) && whole_line.starts_with(&*including);
-    if !is_safe || including == text[line_start..position.end] {
-        return (text.into(), position.start..position.end);
-    }
-
-    let rest = text[line_start..]
-        .find('\n')
-        .map_or("", |length| &text[line_start + length..]);
-    let masked = [&text[..line_start], &whole_line, rest].concat();
-    (
-        masked.into(),
-        line_start + before.len()..line_start + including.len(),
-    )
+fn render_with_footers(group: Group<'_>, help: Option<String>, note: Option<String>) -> String {
+    let group = group
+        .elements(help.map(|help| Level::HELP.message(help)))
+        .elements(note.map(|note| Level::NOTE.message(note)));
+    Renderer::plain().render(&[group])
 }
 
 impl From<Problem> for Problems {

@@ -6,6 +6,9 @@ mod deserializer;
 mod diagnostics;
 mod embedding;
 mod findings;
+mod masked_file;
+#[cfg(test)]
+mod masked_file_tests;
 mod parse;
 mod position;
 mod problem;
@@ -13,6 +16,7 @@ mod source;
 mod syntax_advice;
 mod tree;
 mod yaml11;
+mod yaml_secrets;
 
 pub use decode_all::decode;
 pub use diagnostics::{Problems, SkippedChecksNote, render_warning, should_stop_checking};
