@@ -3,45 +3,55 @@
 # they use. They need only what kubeadm's packages and a base system have, which excludes crictl, etcdctl and jq.
 #
 # No function has a name that people use for an alias. Its definition would be a syntax error, after which bash runs the other lines alone.
+#
+# A check passes only on what a command has reported, and never because a command has failed: it may be missing, or refuse a flag. So
+# no check begins with `!`. tests/docs/broken_probes.rs breaks each command of each block.
 
 ## begin
 set -e
 give_up() { echo "stopped: $*" >&2; exit 1; }
+lacks() { [ "$(grep -c "$@")" = 0 ]; }
+
+## check-root
+# For other users, a file in a closed directory seems not to exist.
+[ "$(id -u)" = 0 ] || give_up 'run this as root'
 
 ## check-no-kubeadm
-! grep -qsx kubeadm /proc/[0-9]*/comm || give_up 'kubeadm still runs'
+# A process may end while it is read.
+programs=$(cat /proc/[0-9]*/comm 2>/dev/null) || [ -n "$programs" ] || give_up 'the processes cannot be listed'
+echo "$programs" | lacks -x kubeadm || give_up 'kubeadm still runs'
 
 ## check-not-admitted
 # A kubelet that joins only gets this certificate from a working cluster.
 [ ! -e /var/lib/kubelet/pki/kubelet-client-current.pem ] || give_up 'the cluster has admitted this node meanwhile'
 
-## define-has-started
-# After an init, the kubelet has its certificate even without a cluster. kubeadm only points to that file at the end, and only pods from
-# an API server have a UUID.
-# shellcheck disable=SC2010
-has_started() {
-  grep -qs kubelet-client-current /etc/kubernetes/kubelet.conf || ls /var/lib/kubelet/pods 2>/dev/null | grep -q -e - ||
-    kubectl --kubeconfig /etc/kubernetes/admin.conf --request-timeout 10s get nodes >/dev/null 2>&1
-}
+## ask-for-nodes
+has_replied=yes
+nodes=$(kubectl --kubeconfig /etc/kubernetes/admin.conf --request-timeout 10s get nodes 2>&1) || has_replied=no
 
 ## check-not-started
-! has_started || give_up 'the cluster has started meanwhile'
+# After an init, the kubelet has its certificate even without a cluster. kubeadm only points to that file at the end, and only pods from
+# an API server have a UUID.
+[ "$has_replied" = no ] || give_up 'the cluster has started meanwhile'
+[ ! -e /etc/kubernetes/kubelet.conf ] || lacks kubelet-client-current /etc/kubernetes/kubelet.conf || give_up 'the cluster has started, and cannot be asked'
+echo /var/lib/kubelet/pods/* | lacks 'pods/[^ ]*-' || give_up 'the cluster has run pods, and cannot be asked'
+[ ! -e /etc/kubernetes/admin.conf ] || echo "$nodes" | grep -Eq 'was refused|Unable to connect to the server|Error from server' || give_up "kubectl does not work: $nodes"
+
+## check-no-ready-node
+echo "$nodes" | lacks -w Ready || give_up 'this cluster has a Ready Node'
 
 ## check-own-node-not-ready
 # A worker has only the second file, and on a control-plane node that one may lead to its own, broken API server.
-status=$(for user in admin kubelet; do kubectl --kubeconfig "/etc/kubernetes/$user.conf" --request-timeout 10s get node "$node" 2>&1 || true; done)
-echo "$status" | grep -Eqw 'NotFound|NotReady' || give_up "$node is a Ready Node, or the API server does not respond"
+get_node() { kubectl --kubeconfig "/etc/kubernetes/$1.conf" --request-timeout 10s get node "$node" --ignore-not-found; }
+status=$(get_node admin 2>/dev/null || get_node kubelet) || give_up 'the API server does not respond'
+echo "$status" | lacks -w Ready || give_up "$node is a Ready Node"
 
 ## check-node-not-ready
 status=$(kubectl --kubeconfig /etc/kubernetes/admin.conf get node "$node" --ignore-not-found)
-! echo "$status" | grep -w Ready || give_up "$node has become Ready meanwhile"
-
-## check-no-ready-node
-status=$(kubectl --kubeconfig /etc/kubernetes/admin.conf --request-timeout 10s get nodes) || give_up 'this node has worked, and its cluster cannot be asked'
-! echo "$status" | grep -w Ready || give_up 'this cluster has a Ready Node'
+echo "$status" | lacks -w Ready || give_up "$node has become Ready meanwhile"
 
 ## check-first-member
-! grep -qs initial-cluster-state=existing /etc/kubernetes/manifests/etcd.yaml || give_up 'this node has joined the etcd of other nodes'
+[ ! -e /etc/kubernetes/manifests/etcd.yaml ] || lacks initial-cluster-state=existing /etc/kubernetes/manifests/etcd.yaml || give_up 'this node has joined the etcd of other nodes'
 
 ## check-own-address
 # With a wrong address, any member would seem to be gone.
@@ -57,14 +67,15 @@ ask_etcd() { kubectl -n kube-system exec "$pod" -- etcdctl --cacert "$pki/etcd/c
 ask_etcd() { etcdctl "$@"; }
 
 ## read-members
-members=$(ask_etcd member list) || give_up "etcd's member list cannot be read"
+# Other output would seem to lack any member.
+members=$(ask_etcd member list | grep 'started, ') || give_up "etcd's member list cannot be read"
 
 ## read-members-of-peer
 # For a node that may reach no API server.
-members=$(curl -fsS -m 10 --noproxy '*' --cacert "$pki/etcd/ca.crt" --cert "$pki/etcd/healthcheck-client.crt" --key "$pki/etcd/healthcheck-client.key" -d '{}' "$peer/v3/cluster/member/list") || give_up "etcd's member list cannot be read"
+members=$(curl -fsS -m 10 --noproxy '*' --cacert "$pki/etcd/ca.crt" --cert "$pki/etcd/healthcheck-client.crt" --key "$pki/etcd/healthcheck-client.key" -d '{}' "$peer/v3/cluster/member/list" | grep peerURLs) || give_up "etcd's member list cannot be read"
 
 ## check-address-unlisted
-! echo "$members" | grep -qF "//$address:" || give_up "etcd has a member at $address"
+echo "$members" | lacks -F "//$address:" || give_up "etcd has a member at $address"
 
 ## check-learner
 echo "$members" | grep "^$id, .*true$" || give_up "etcd has no learner $id; it was promoted or removed"
@@ -76,8 +87,13 @@ echo "$members" | grep "^$id, .*false$" || give_up "etcd has no voter $id"
 echo "$members" | grep -q "^$id, unstarted" || give_up "$id has started meanwhile"
 
 ## check-silent
-url=$(echo "$members" | grep "^$id," | awk -F ', ' '{print $5}')
-[ -z "$url" ] || ! ask_etcd --endpoints "$url" endpoint status 2>/dev/null || give_up "$id responds"
+# One call asks all members, so the responses of the others prove that it works. A member that has never started has no URL to ask.
+url=$(echo "$members" | awk -F ', ' -v id="$id" '$1 "" == id {sub(/,.*/, "", $5); print $5}')
+status=$(ask_etcd endpoint status --cluster 2>&1) || true
+echo "$status" | grep -q '^http[^ ]*, [0-9a-f]*, ' || give_up "no member reports its status: $status"
+echo "$status" | lacks ", $id, " || give_up "$id responds"
+echo "$status" | lacks 'handshake failed' || give_up 'a member responds with a wrong certificate'
+[ -z "$url" ] || echo "$status" | grep -F "Failed to get the status of endpoint $url " || give_up "$url is not known to be silent"
 
 ## check-quorum
 others=$(echo "$members" | grep -v "^$id," | grep 'false$') || give_up 'etcd has no other voter'
@@ -89,7 +105,7 @@ healthy_count=$(echo "$others" | grep -cF "${healthy_urls:-none}") || true
 ## drain-node
 # The pods of a Node that is not Ready would never end.
 status=$(kubectl get node "$node" --ignore-not-found)
-! echo "$status" | grep -qw Ready || kubectl drain "$node" --ignore-daemonsets --timeout 5m || give_up "drain $node yourself, or uncordon it"
+case $status in *' Ready'*) kubectl drain "$node" --ignore-daemonsets --timeout 5m || give_up "drain $node yourself, or uncordon it" ;; esac
 
 ## delete-node
 kubectl delete node "$node" --ignore-not-found
@@ -106,7 +122,7 @@ data=$(awk '$1 == "path:" {path = $2} /name: etcd-data$/ {found = path} END {pri
 
 ## stop-etcd
 systemctl stop kubelet
-pkill -f "^etcd .*$pki/etcd/" || true
+pkill -f "^etcd .*$pki/etcd/" || [ $? = 1 ]
 
 ## check-has-data
 [ -e "$data/member" ] || give_up "$data has no data of etcd"

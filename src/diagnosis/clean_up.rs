@@ -54,7 +54,7 @@ fn block_for_node(snapshot: &NodeSnapshot) -> ShellBlock {
     block.add_line(format!(
         "[ \"$(uname -n)\" = {host} ] || give_up this is not {host}"
     ));
-    block.add_part("check-no-kubeadm");
+    block.add_parts(&["check-root", "check-no-kubeadm"]);
     block
 }
 
@@ -117,11 +117,7 @@ struct Planner<'a> {
 impl<'a> Planner<'a> {
     fn reset_after_init(&self) -> Instruction {
         let mut block = block_for_node(self.snapshot);
-        block.add_parts(&[
-            "check-first-member",
-            "define-has-started",
-            "check-not-started",
-        ]);
+        block.add_parts(&["check-first-member", "ask-for-nodes", "check-not-started"]);
         let mut work = self.begin_work(block);
         self.add_reset(&mut work);
         work.into_instruction(&self.snapshot.node)

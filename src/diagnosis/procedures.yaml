@@ -2,13 +2,15 @@
 # `instruction.rs` describes how a step is written.
 
 # kubeadm installs no etcdctl, and etcd refuses one without certificates. docs/guides/recovery.md has the same lines.
+# Other pods may have a container with the name etcd too.
 etcdctl: |
   with stacked etcd, define it first, as root on the node where you run it:
   export KUBECONFIG=/etc/kubernetes/admin.conf pki=/etc/kubernetes/pki/etcd
-  etcdctl() { crictl exec "$(crictl ps --name '^etcd$' -q)" etcdctl --cacert $pki/ca.crt --cert $pki/server.crt --key $pki/server.key "$@"; }
+  etcd_container() { crictl ps --name '^etcd$' --label io.kubernetes.pod.namespace=kube-system | awk '/ etcd-/ {print $1}'; }
+  etcdctl() { crictl exec "$(etcd_container)" etcdctl --cacert $pki/ca.crt --cert $pki/server.crt --key $pki/server.key "$@"; }
 
 failedJoin:
-- go on only if it was `kubeadm join` that failed. Find the machine on which kubeadm itself ran, which need not be the one that printed its output. `pgrep kubeadm` must print nothing there
+- go on only if it was `kubeadm join` that failed. Find the machine on which kubeadm itself ran, which need not be the one that printed its output. `pgrep -c kubeadm` must print 0 there
 - |
   stop if there is no other working control-plane node: a reset would destroy the cluster. Also stop if the failed machine was a node before this join, unless it was reset since. To see that, run this on the working node:
   kubectl get nodes -o wide
@@ -35,7 +37,8 @@ failedJoin:
   as root on the failed machine, put the keys and etcd's data aside in /root/before-reset-…, which then holds secrets, and reset it. ADDRESS is its own address, and PEER that of the working node. Change `node` if the join had `--node-name`, and add `--cri-socket` if the join had it. If `pgrep -a etcd` shows an etcd that kubeadm has not started, first make sure that it needs neither the kubelet nor /etc/kubernetes:
   (
   address=ADDRESS peer=https://PEER:2379
-  node=$(uname -n | tr A-Z a-z) pki=/etc/kubernetes/pki
+  host=$(uname -n) pki=/etc/kubernetes/pki
+  node=$(echo "$host" | tr A-Z a-z)
   . check-no-kubeadm
   if [ -e /var/lib/kubelet/pki/kubelet-client-current.pem ]; then
   . check-own-node-not-ready
@@ -64,9 +67,11 @@ failedInit:
   pki=/etc/kubernetes/pki
   . check-no-kubeadm
   . check-first-member
-  . define-has-started
-  if has_started; then
+  . ask-for-nodes
+  if [ "$has_replied" = yes ]; then
   . check-no-ready-node
+  else
+  . check-not-started
   fi
   . keep-keys
   if [ -e /etc/kubernetes/manifests/etcd.yaml ]; then
@@ -102,7 +107,7 @@ deadVoter:
   etcdctl member list
   etcdctl endpoint health --cluster
 - |
-  only if its machine or data is gone for good, remove it there. This stops if it responds, or the others have no quorum:
+  only if its machine or data is gone for good, remove it there. This stops unless the others respond and have a quorum, and it does not respond:
   (
   id={voter}
   . use-etcdctl-of-reader
@@ -115,7 +120,7 @@ deadVoter:
 
 abandonedLearner:
 - |
-  on a working control-plane node, find the learner, whose row ends in true. Check that `pgrep kubeadm` prints nothing on its machine. If that machine is a Ready Node, stop, and see `joinder explain learner-not-promoted`:
+  on a working control-plane node, find the learner, whose row ends in true. Check that `pgrep -c kubeadm` prints 0 on its machine. If that machine is a Ready Node, stop, and see `joinder explain learner-not-promoted`:
   etcdctl member list
 - |
   its machine will need a clean-up before it joins. Remove the learner by the ID in the first column. This stops if it has been promoted:
@@ -130,5 +135,5 @@ abandonedLearner:
 
 oldEtcdData:
 - |
-  only before a join, if no etcd runs or is installed as a service on that machine, and `etcdctl member list` on a working control-plane node lacks its address, put the data aside; it holds secrets. With a manifest, etcd could start an empty cluster:
+  only before a join, if no etcd runs or is installed as a service on that machine, and `etcdctl member list` on a working control-plane node lists the members, but not its address, put the data aside; it holds secrets. With a manifest, etcd could start an empty cluster:
   [ ! -e /etc/kubernetes/manifests/etcd.yaml ] && mv {data_dir}/member "$(mktemp -d {data_dir}-old-XXXX)"

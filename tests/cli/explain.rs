@@ -309,8 +309,8 @@ fn a_repair_with_etcdctl_defines_it_as_the_guide_does() {
     let text = stdout_of(&joinder(&["explain", "etcd-no-space"]));
 
     let (_, row) = text.split_once("\netcdctl ").expect("the row");
-    let definition: Vec<&str> = row.lines().skip(1).take(2).map(str::trim).collect();
-    assert!(definition[1].starts_with("etcdctl()"), "{text}");
+    let definition: Vec<&str> = row.lines().skip(1).take(3).map(str::trim).collect();
+    assert!(definition[2].starts_with("etcdctl()"), "{text}");
     assert!(guide.contains(&definition.join("\n")), "{text}");
     assert!(!stdout_of(&explain_text("[ERROR NumCPU]")).contains("etcdctl"));
 }

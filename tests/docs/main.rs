@@ -1,5 +1,6 @@
 //! The documentation and the JSON Schema agree with the program. `JOINDER_UPDATE=1` rewrites the generated files.
 
+mod broken_probes;
 #[path = "../common/files.rs"]
 mod files;
 mod installers;

@@ -566,6 +566,7 @@ fn workflows_run_every_command_of_the_guides_without_joinder() {
                 "address=ADDRESS node=NAME\n",
                 "backup=FILE\n",
                 "backup=DIR\n",
+                "peer=PEER\n",
             ]
             .iter()
             .find_map(|first_line| block.text.strip_prefix(first_line));

@@ -21,17 +21,21 @@ const FIRST_IS_HEALTHY: &str = "https://192.0.2.11:2379 is healthy: took = 1ms\n
 const SECOND_IS_HEALTHY: &str = "https://192.0.2.12:2379 is healthy: took = 1ms\n";
 const THIRD_IS_HEALTHY: &str = "https://192.0.2.13:2379 is healthy: took = 1ms\n";
 
-/// Also stands in for etcdctl.
+/// Also stands in for etcdctl. Like one that has `ETCDCTL_ENDPOINTS`, it refuses the flag.
 const KUBECTL: &str = "case $* in
   *'member list') cat members ;;
   *'endpoint health'*) cat health ;;
-  *'endpoint status'*) grep 192.0.2.13 health ;;
+  *--endpoints*) echo 'conflicting environment variable is shadowed by corresponding command-line flag' >&2; exit 1 ;;
+  *'endpoint status --cluster') cat status; exit 1 ;;
   *'get node'*) [ ! -e nodes ] || cat nodes ;;
   delete*) rm nodes ;;
 esac";
 
+const CURL: &str = "echo peerURLs $(cat members)";
+const REFUSED: &str = "echo 'The connection to the server 192.0.2.10:6443 was refused' >&2; exit 1";
+
 /// The blocks in the answer for these inputs in `tests/data/explain`, or for a topic.
-fn printed_blocks(arguments: &[&str]) -> Vec<String> {
+pub(crate) fn printed_blocks(arguments: &[&str]) -> Vec<String> {
     let output = Command::new(env!("CARGO_BIN_EXE_joinder"))
         .arg("explain")
         .args(arguments)
@@ -62,7 +66,8 @@ fn half_joined_node() -> StubMachine {
     }
     node.stub("bin/kubectl", KUBECTL);
     node.stub("bin/etcdctl", KUBECTL);
-    node.stub("bin/curl", "cat members");
+    node.stub("bin/curl", CURL);
+    node.stub("bin/id", "echo 0");
     node.stub("bin/uname", "echo cp3");
 
     node.write("members", &[VOTERS, LEARNER].concat());
@@ -73,6 +78,7 @@ fn half_joined_node() -> StubMachine {
         MANIFEST,
         "- --initial-advertise-peer-urls=https://192.0.2.13:2380\n  path: ./var/lib/etcd\n  name: etcd-data\n",
     );
+    node.write("proc/1/comm", "systemd\n");
     node.write("root/.profile", "");
     node
 }
@@ -158,6 +164,14 @@ fn a_block_for_the_failed_node_does_not_run_on_another() {
 }
 
 #[test]
+fn a_block_does_not_run_for_a_user_who_cannot_see_all_files() {
+    let node = half_joined_node();
+    node.stub("bin/id", "echo 1000");
+
+    assert_stops(&node, &clean_up_of_learner(), "run this as root");
+}
+
+#[test]
 fn common_aliases_do_not_turn_the_checks_off() {
     let node = half_joined_node();
     node.write("members", &[VOTERS, PROMOTED].concat());
@@ -198,7 +212,8 @@ fn a_manual_reset_needs_evidence_that_an_admitted_node_is_not_in_use() {
 fn node_after_failed_init() -> StubMachine {
     let node = half_joined_node();
     node.stub("bin/uname", "echo cp1");
-    node.stub("bin/kubectl", "exit 1");
+    node.stub("bin/kubectl", REFUSED);
+    node.write("etc/kubernetes/admin.conf", "");
     node.write(KUBELET_CERTIFICATE, "");
     node.write("var/lib/kubelet/pods/3c8dc1d7a0b54e0f/etc-hosts", "");
     node
@@ -222,8 +237,15 @@ fn a_failed_init_is_undone_unless_its_cluster_has_started() {
     with_pod.write("var/lib/kubelet/pods/3c8dc1d7-a0b5-4e0f/etc-hosts", "");
     let finished = node_after_failed_init();
     finished.write(KUBELET_KUBECONFIG, KUBELET_CERTIFICATE);
-    for node in [serving, with_pod, finished] {
-        assert_stops(&node, &planned, "the cluster has started meanwhile");
+    let without_kubectl = node_after_failed_init();
+    without_kubectl.stub("bin/kubectl", "exit 127");
+    for (node, reason) in [
+        (serving, "the cluster has started meanwhile"),
+        (with_pod, "the cluster has run pods"),
+        (finished, "the cluster has started"),
+        (without_kubectl, "kubectl does not work"),
+    ] {
+        assert_stops(&node, &planned, reason);
     }
 }
 
@@ -247,10 +269,12 @@ fn the_reset_waits_for_the_block_on_the_other_machine() {
         let node = half_joined_node();
         assert_stops(&node, &reset, "etcd has a member at 192.0.2.13");
 
-        node.stub("bin/curl", "exit 7");
-        assert_stops(&node, &reset, "cannot be read");
+        for curl in ["exit 7", "echo '<html>Moved</html>'"] {
+            node.stub("bin/curl", curl);
+            assert_stops(&node, &reset, "cannot be read");
+        }
 
-        node.stub("bin/curl", "cat members");
+        node.stub("bin/curl", CURL);
         node.write("members", VOTERS);
         assert_resets_with_a_copy(&node, &reset);
     }
@@ -285,16 +309,27 @@ fn a_ready_node_is_drained_first_and_a_failed_drain_ends_the_block() {
 }
 
 #[test]
-fn a_voter_that_is_back_is_not_removed() {
+fn a_voter_is_only_removed_if_the_call_that_it_misses_reaches_others() {
     let block = printed_blocks(&["member-down"])[0].replace("VOTER", "a3a3a3a3");
     let node = half_joined_node();
     node.write("members", &[VOTERS, PROMOTED].concat());
-    let others = [FIRST_IS_HEALTHY, SECOND_IS_HEALTHY].concat();
+    let other = "https://192.0.2.11:2379, a1a1a1a1, 3.6.8, 20 kB, true\n";
+    let own = "https://192.0.2.13:2379, a3a3a3a3, 3.6.8, 20 kB, false\n";
+    let missed = "Failed to get the status of endpoint https://192.0.2.13:2379 (context deadline exceeded)\n";
+    let certificate = "transport: authentication handshake failed: certificate has expired\n";
 
-    node.write("health", &(others.clone() + THIRD_IS_HEALTHY));
-    assert_stops(&node, &block, "a3a3a3a3 responds");
+    for (status, reason) in [
+        (&[other, own][..], "a3a3a3a3 responds"),
+        (&[certificate, missed, other], "wrong certificate"),
+        (&[missed], "no member reports its status"),
+        (&[], "no member reports its status"),
+        (&[other], "is not known to be silent"),
+    ] {
+        node.write("status", &status.concat());
+        assert_stops(&node, &block, reason);
+    }
 
-    node.write("health", &others);
+    node.write("status", &[missed, other].concat());
     paste(&node, &block);
     assert!(node.calls().contains("member remove a3a3a3a3"));
 }

@@ -11,6 +11,7 @@ const MANIFEST: &str = "
 - --name=cp1
 - --data-dir=./var/lib/etcd
 - --initial-advertise-peer-urls=https://cp1:2380
+- --listen-metrics-urls=http://127.0.0.1:2381
 - --secure-port=6444
   path: ./var/lib/etcd
   name: etcd-data
@@ -54,7 +55,7 @@ fn paste_blocks(node: &StubMachine, commands: &[&str], value: &str) -> Output {
         .expect("the first block");
     script.insert_str(0, &definitions.text);
 
-    for placeholder in ["=FILE", "=DIR", "=ADDRESS"] {
+    for placeholder in ["=FILE", "=DIR", "=ADDRESS", "=PEER"] {
         script = script.replace(placeholder, &format!("={value}"));
     }
     for directory in ["/etc/", "/root/", "/run/", "/var/"] {
@@ -204,4 +205,65 @@ b1b2c3d4e5f60722, unstarted, , https://192.0.2.13:2380, , true";
         assert_eq!(id.map(|(_, id)| id), removed, "{calls}");
         assert_eq!(calls.contains("delete node"), removed.is_some(), "{calls}");
     }
+}
+
+#[test]
+fn a_node_is_only_reset_with_evidence_that_its_member_is_gone() {
+    let unlisted = "echo peerURLs https://cp2:2380";
+    let listed = "echo peerURLs https://cp1:2380";
+    let refused = "exit 7";
+    let with_leader = "echo etcd_server_has_leader 1";
+    let without_leader = "echo etcd_server_has_leader 0";
+
+    for (peer, member_list, metrics, is_reset) in [
+        ("cp2", unlisted, refused, true),
+        ("cp2", unlisted, without_leader, true),
+        ("none", refused, without_leader, true),
+        ("cp2", listed, refused, false),
+        ("cp2", refused, refused, false),
+        ("cp2", "echo Moved", refused, false),
+        ("cp2", unlisted, with_leader, false),
+        ("none", refused, with_leader, false),
+        ("none", refused, "exit 28", false),
+        ("none", refused, "true", false),
+    ] {
+        let node = control_plane_node();
+        node.write("etc/kubernetes/pki/ca.key", "key");
+        node.stub("bin/crictl", "[ $1 = info ]");
+        node.stub("bin/kubeadm", "");
+        node.stub("bin/pkill", "exit 1");
+        let curl = format!("case $* in */list) {member_list} ;; *) {metrics} ;; esac");
+        node.stub("bin/curl", &curl);
+
+        let output = paste_blocks(&node, &["kubeadm reset"], peer);
+
+        let calls = node.calls();
+        assert_eq!(
+            calls.contains("kubeadm reset"),
+            is_reset,
+            "{curl}: {output:?}"
+        );
+        if !is_reset {
+            assert_cluster_is_untouched(&node);
+        }
+    }
+}
+
+#[test]
+fn etcdctl_runs_in_kubeadms_pod_even_if_another_has_an_etcd() {
+    let containers = "\
+CONTAINER IMAGE CREATED STATE NAME ATTEMPT POD ID POD NAMESPACE
+0a0a0a 77a7a7 2 days ago Running etcd 0 1b1b1b clustermesh-apiserver-5d9c7 kube-system
+c0ffee 5f1f52 2 days ago Running etcd 0 81a2f0 etcd-cp1 kube-system";
+    let node = control_plane_node();
+    node.stub("bin/kubectl", "");
+    node.stub(
+        "bin/crictl",
+        &format!("case $* in ps*-q) echo 0a0a0a; echo c0ffee ;; ps*) echo '{containers}' ;; esac"),
+    );
+
+    paste_blocks(&node, &["member list --write-out"], "");
+
+    let calls = node.calls();
+    assert!(calls.contains("crictl exec c0ffee etcdctl"), "{calls}");
 }

@@ -28,6 +28,10 @@ impl StubMachine {
         machine
     }
 
+    pub(crate) fn root(&self) -> &Path {
+        self.0.path()
+    }
+
     fn path(&self, name: &str) -> PathBuf {
         self.0.path().join(name)
     }

@@ -78,11 +78,12 @@ tasks:
       (
       set -e; umask 077
       crictl info >/dev/null
-      [ -e /root/old ] || cp -a /etc/kubernetes /root/old
+      [ -e /root/old ] || { cp -aT /etc/kubernetes /root/old.part; mv /root/old.part /root/old; }
       cd /etc/kubernetes/pki
       for ca in ca front-proxy-ca etcd/ca; do cat /root/old/pki/$ca.crt /root/new/$ca.crt > $ca.crt; done
       cp /root/old/pki/ca.crt signing.crt
-      sed -i "s/\(certificate-authority-data:\).*/\1 $(base64 -w0 ca.crt)/" ../*.conf
+      encoded=$(base64 -w0 ca.crt)
+      sed -i "s/\(certificate-authority-data:\).*/\1 $encoded/" ../*.conf
       sed 's,signing-cert-file=.*,signing-cert-file=/etc/kubernetes/pki/signing.crt,' ../manifests/kube-controller-manager.yaml > ../changed.yaml
       mv ../changed.yaml ../manifests/kube-controller-manager.yaml
       systemctl restart kubelet
@@ -95,9 +96,10 @@ tasks:
     script: |
       (
       set -e; umask 077
-      [ -e /root/old.crt ] || cp /etc/kubernetes/pki/ca.crt /root/old.crt
+      [ -e /root/old.crt ] || { cp /etc/kubernetes/pki/ca.crt /root/old.part; mv /root/old.part /root/old.crt; }
       cat /root/old.crt /root/new/ca.crt > /etc/kubernetes/pki/ca.crt
-      sed -i "s/\(certificate-authority-data:\).*/\1 $(base64 -w0 /etc/kubernetes/pki/ca.crt)/" /etc/kubernetes/kubelet.conf
+      encoded=$(base64 -w0 /etc/kubernetes/pki/ca.crt)
+      sed -i "s/\(certificate-authority-data:\).*/\1 $encoded/" /etc/kubernetes/kubelet.conf
       systemctl restart kubelet
       )
 - name: restart the pods
@@ -115,7 +117,8 @@ tasks:
       awk "$manual {next} 1" /root/new/workloads > /root/new/rolling
       while read -r namespace kind name _; do kubectl -n $namespace rollout restart $kind/$name; done < /root/new/rolling
       while read -r namespace kind name _; do kubectl -n $namespace rollout status --timeout 15m $kind/$name; done < /root/new/rolling
-      awk "$manual" /root/new/workloads | while read -r namespace kind name _; do echo "Delete the pods of $kind $namespace/$name yourself"; done
+      awk "$manual" /root/new/workloads > /root/new/manual
+      while read -r namespace kind name _; do echo "Delete the pods of $kind $namespace/$name yourself"; done < /root/new/manual
       )
     output:
       contains:
@@ -136,7 +139,8 @@ tasks:
       for ca in ca front-proxy-ca etcd/ca; do cp /root/new/$ca.key $ca.key; cat /root/new/$ca.crt /root/old/pki/$ca.crt > $ca.crt; done
       cp /root/new/ca.crt signing.crt
       kubeadm certs renew all
-      sed -i "s/\(certificate-authority-data:\).*/\1 $(base64 -w0 ca.crt)/" ../*.conf
+      encoded=$(base64 -w0 ca.crt)
+      sed -i "s/\(certificate-authority-data:\).*/\1 $encoded/" ../*.conf
       crictl --timeout 1m stop --timeout 10 $(crictl ps --name '^(etcd|kube-apiserver|kube-controller-manager|kube-scheduler|kube-vip)$' -q)
       until curl -fsk https://localhost:6443/readyz; do sleep 2; done
       )
@@ -148,7 +152,8 @@ tasks:
       (
       set -e; umask 077
       cd /etc/kubernetes
-      sed "s/client-certificate: .*/token: $(cat /root/new/token)/; /client-key: /d" kubelet.conf > bootstrap-kubelet.conf
+      token=$(cat /root/new/token)
+      sed "s/client-certificate: .*/token: $token/; /client-key: /d" kubelet.conf > bootstrap-kubelet.conf
       kubectl --kubeconfig bootstrap-kubelet.conf get --raw /api
       rm -f /var/lib/kubelet/pki/kubelet-client-* /var/lib/kubelet/pki/kubelet-server-*
       systemctl restart kubelet
@@ -171,7 +176,8 @@ tasks:
       crictl info >/dev/null
       cd /etc/kubernetes/pki
       for ca in ca front-proxy-ca etcd/ca; do cp /root/new/$ca.crt $ca.crt; done
-      sed -i "s/\(certificate-authority-data:\).*/\1 $(base64 -w0 ca.crt)/" ../*.conf
+      encoded=$(base64 -w0 ca.crt)
+      sed -i "s/\(certificate-authority-data:\).*/\1 $encoded/" ../*.conf
       sed 's,signing-cert-file=.*,signing-cert-file=/etc/kubernetes/pki/ca.crt,' ../manifests/kube-controller-manager.yaml > ../changed.yaml
       mv ../changed.yaml ../manifests/kube-controller-manager.yaml
       systemctl restart kubelet
@@ -185,7 +191,8 @@ tasks:
       (
       set -e; umask 077
       cp /root/new/ca.crt /etc/kubernetes/pki/
-      sed -i "s/\(certificate-authority-data:\).*/\1 $(base64 -w0 /etc/kubernetes/pki/ca.crt)/" /etc/kubernetes/kubelet.conf
+      encoded=$(base64 -w0 /etc/kubernetes/pki/ca.crt)
+      sed -i "s/\(certificate-authority-data:\).*/\1 $encoded/" /etc/kubernetes/kubelet.conf
       systemctl restart kubelet
       )
 - name: tell it to the others

@@ -15,7 +15,8 @@ cluster:
     files:
       /root/before-you-begin.sh: |
         export KUBECONFIG=/etc/kubernetes/admin.conf pki=/etc/kubernetes/pki/etcd
-        etcdctl() { crictl exec "$(crictl ps --name '^etcd$' -q)" etcdctl --cacert $pki/ca.crt --cert $pki/server.crt --key $pki/server.key "$@"; }
+        etcd_container() { crictl ps --name '^etcd$' --label io.kubernetes.pod.namespace=kube-system | awk '/ etcd-/ {print $1}'; }
+        etcdctl() { crictl exec "$(etcd_container)" etcdctl --cacert $pki/ca.crt --cert $pki/server.crt --key $pki/server.key "$@"; }
         flag() { sed -n "s/^ *- --$2=//p" "/etc/kubernetes/manifests/$1.yaml" | tail -n 1; }
         data_dir() { awk '$1 == "path:" {path = $2} /name: etcd-data$/ {found = path} END {print found}' /etc/kubernetes/manifests/etcd.yaml; }
 # joinder does not know that the restored member begins a new cluster
@@ -69,8 +70,8 @@ tasks:
     nodes: cp1
     script: |
       . /root/before-you-begin.sh
-      etcdctl snapshot save "$(flag etcd data-dir)/backup.db" &&
-        mv "$(data_dir)/backup.db" "/root/etcd-$(date +%F-%H%M%S).db"
+      in_pod=$(flag etcd data-dir) data=$(data_dir) file=/root/etcd-$(date +%F-%H%M%S).db &&
+        etcdctl snapshot save "${in_pod:?}/backup.db" && mv "${data:?}/backup.db" "$file"
 - name: a machine burns
   fault: {id: fire, do: {kill: {what: node, nodes: cp3}}}
 - name: the others see it
@@ -97,17 +98,27 @@ tasks:
     nodes: cp3
     script: |
       . /root/before-you-begin.sh
+      peer={{ .cluster.cp1.address }}
       (
       set -e
-      crictl info >/dev/null
-      data=$(data_dir)
-      : "${data:?}" "${pki:?}"
-      if etcdctl member list 2>/dev/null; then echo "this member still works: remove it first"; exit 1; fi
+      give_up() { echo "stopped: $*" >&2; exit 1; }
+      data=$(data_dir) url=$(flag etcd initial-advertise-peer-urls) metrics_url=$(flag etcd listen-metrics-urls)
+      : "${data:?}" "${url:?}" "${metrics_url:?}" "${pki:?}" "${peer:?}"
+      if [ "$peer" != none ]; then
+        members=$(curl -fsS -m 10 --noproxy '*' --cacert $pki/ca.crt --cert $pki/server.crt --key $pki/server.key -d '{}' "https://$peer:2379/v3/cluster/member/list")
+        [[ $members = *peerURLs* ]] || give_up "$peer has sent no member list"
+        [[ $members != *"$url"* ]] || give_up 'this member is still in the list: remove it first'
+      fi
+      if metrics=$(curl -fs -m 10 --noproxy '*' "${metrics_url%%,*}/metrics"); then
+        [[ $metrics = *'etcd_server_has_leader 0'* ]] || give_up 'this member still works: remove it first'
+      elif [ $? != 7 ]; then # 7: nothing listens there
+        give_up "$metrics_url cannot be read"
+      fi
       kept=$(mktemp -d /root/before-reset-XXXX)
       cp -a /etc/kubernetes/. "$kept/kubernetes"
       cp -a /etc/kubernetes/pki/. "$kept/pki"
       systemctl stop kubelet
-      pkill -f "^etcd .*$pki/" || true
+      pkill -f "^etcd .*$pki/" || [ $? = 1 ]
       [ ! -e "$data/member/snap/db" ] || flock -w 60 "$data/member/snap/db" true
       rm -f /etc/kubernetes/admin.conf /etc/kubernetes/manifests/etcd.yaml
       [ ! -e "$data/member" ] || mv "$data/member" "$kept/"
@@ -169,13 +180,15 @@ tasks:
       name=$(flag etcd name) url=$(flag etcd initial-advertise-peer-urls) data=$(data_dir) port=$(flag kube-apiserver secure-port)
       : "${name:?}" "${url:?}" "${data:?}" "${port:?}"
       ls -d "$data/member"
+      token=restored-$(date +%s)
       held=$(mktemp -d /root/before-XXXX)
-      $program snapshot restore "$backup" --data-dir "$held/new" --initial-cluster-token "restored-$(date +%s)" \
+      $program snapshot restore "$backup" --data-dir "$held/new" --initial-cluster-token "$token" \
         --name "$name" --initial-cluster "$name=$url" --initial-advertise-peer-urls "$url" --bump-revision 1000000000 --mark-compacted
 
       mv $manifests/etcd.yaml $manifests/kube-apiserver.yaml "$held/"
       systemctl restart kubelet
       crictl ps --name '^(etcd|kube-apiserver)$' -q | xargs -r crictl --timeout 1m stop --timeout 10
+      [ ! -e "$data/member/snap/db" ] || flock -w 60 "$data/member/snap/db" true
       mv "$data/member" "$held/"
       mv "$held/new/member" "$data/"
       mv "$held/etcd.yaml" "$held/kube-apiserver.yaml" $manifests/

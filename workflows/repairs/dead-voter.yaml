@@ -9,6 +9,17 @@ tasks:
 - {name: init, timeout: 4m, init: {}}
 - {name: join, timeout: 5m, join: {}}
 - {name: tools, copy: {from: scripts/support/in-nodes/bin, to: "control-planes:/usr/local/"}}
+- name: its member stays while it responds
+  exec:
+    nodes: cp1
+    script: |
+      /kind/joinder explain member-down >/root/plan
+      id=$(printed 'etcdctl member list' | grep -F '//{{ .cluster.cp3.address }}:' | cut -d, -f1)
+      printed 'member remove' VOTER="$id"
+    exitCode: 1
+    output: {contains: [" responds"]}
+  expect:
+    members: {voters: 3, learners: 0}
 - name: a machine is lost
   fault: {id: lost, do: {kill: {what: node, nodes: cp3}}}
 - name: remove its member

@@ -116,7 +116,7 @@ symptoms:
   check: &member-list
     how: on a working control-plane node, run this, and give its output to `joinder explain` too
     command: &list-members >-
-      crictl exec "$(crictl ps --name '^etcd$' -q)" etcdctl --cacert /etc/kubernetes/pki/etcd/ca.crt
+      crictl exec "$(crictl ps --name '^etcd$' --label io.kubernetes.pod.namespace=kube-system | awk '/ etcd-/ {print $1}')" etcdctl --cacert /etc/kubernetes/pki/etcd/ca.crt
       --cert /etc/kubernetes/pki/etcd/server.crt --key /etc/kubernetes/pki/etcd/server.key member list
 
 # While kubeadm retries, it is no symptom: etcd also says this for 5 s after each join.
@@ -130,7 +130,7 @@ symptoms:
       on a working control-plane node, run this, and give its output to `joinder explain` too. If every member is healthy, another node was
       joining at the same time
     command: >-
-      crictl exec "$(crictl ps --name '^etcd$' -q)" etcdctl --cacert /etc/kubernetes/pki/etcd/ca.crt
+      crictl exec "$(crictl ps --name '^etcd$' --label io.kubernetes.pod.namespace=kube-system | awk '/ etcd-/ {print $1}')" etcdctl --cacert /etc/kubernetes/pki/etcd/ca.crt
       --cert /etc/kubernetes/pki/etcd/server.crt --key /etc/kubernetes/pki/etcd/server.key endpoint health --cluster
 
 - id: member-not-started
@@ -205,7 +205,7 @@ symptoms:
       on a working control-plane node, run this, and give its output to `joinder explain` too. If every member responds without an error, etcd
       was only slow for a moment
     command: >-
-      crictl exec "$(crictl ps --name '^etcd$' -q)" etcdctl --cacert /etc/kubernetes/pki/etcd/ca.crt
+      crictl exec "$(crictl ps --name '^etcd$' --label io.kubernetes.pod.namespace=kube-system | awk '/ etcd-/ {print $1}')" etcdctl --cacert /etc/kubernetes/pki/etcd/ca.crt
       --cert /etc/kubernetes/pki/etcd/server.crt --key /etc/kubernetes/pki/etcd/server.key endpoint status --cluster
 
 - id: certificate-dates
