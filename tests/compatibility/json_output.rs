@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use super::mock_engine;
 use super::searches::stored_search;
 use super::support::{
-    FIFTH, FIRST, FOURTH, Folder, RELEASES, SECOND, SIXTH, THIRD, lost_fields, parse_json,
+    FIFTH, FIRST, FOURTH, Folder, RELEASES, SECOND, SEVENTH, SIXTH, THIRD, lost_fields, parse_json,
 };
 
 /// Asserts that `today` has all fields of the output that is stored under this name, for each release that has it.
@@ -67,7 +67,7 @@ fn the_results_of_a_failed_run_keep_their_fields() {
 /// Verdicts need running nodes, so this replays the events of the run whose results the release has printed.
 #[test]
 fn the_results_of_a_run_with_a_cluster_keep_their_fields() {
-    for release in [FIFTH, SIXTH] {
+    for release in [FIFTH, SIXTH, SEVENTH] {
         let mut state = RunState::default();
         for line in release.read("runs/demo.jsonl.gz").lines() {
             let record: EventRecord = serde_json::from_str(line).expect("an event");
@@ -119,16 +119,24 @@ fn a_manual_procedure_keeps_its_fields() {
 
 #[test]
 fn a_cluster_of_a_release_is_listed_with_the_same_fields() {
-    for release in [SECOND, THIRD, FOURTH, FIFTH, SIXTH] {
+    for (release, name) in [
+        (SECOND, "demo"),
+        (THIRD, "demo"),
+        (FOURTH, "demo"),
+        (FIFTH, "demo"),
+        (SIXTH, "demo"),
+        (SEVENTH, "old-demo"),
+    ] {
+        let get_nodes = format!("get nodes --name {name}");
         let folder = Folder::new();
         mock_engine::start(&folder, release);
 
         assert_output_keeps_fields(&folder, "version", "version", 0);
         assert_output_keeps_fields(&folder, "get-clusters", "get clusters", 0);
-        assert_output_keeps_fields(&folder, "get-nodes", "get nodes --name demo", 0);
+        assert_output_keeps_fields(&folder, "get-nodes", &get_nodes, 0);
         assert_eq!(
-            folder.joinder("get nodes --name demo", 0).stdout,
-            "demo-control-plane-1\ndemo-lb\n"
+            folder.joinder(&get_nodes, 0).stdout,
+            format!("{name}-control-plane-1\n{name}-lb\n")
         );
     }
 }

@@ -10,17 +10,19 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use super::support::{
-    FIFTH, FIRST, FOURTH, Folder, Release, SECOND, SIXTH, THIRD, lost_fields, parse_json, read_text,
+    FIFTH, FIRST, FOURTH, Folder, Release, SECOND, SEVENTH, SIXTH, THIRD, lost_fields, parse_json,
+    read_text,
 };
 
-/// Runs in format 4: a join with a fault, etcd without Kubernetes, a failed join with the facts about its cause, two new clusters, and a missed expectation.
-const RUNS: [(Release, &str); 6] = [
+/// Runs in format 4: a join with a fault, etcd without Kubernetes, a failed join with the facts about its cause, two new clusters, and twice a missed expectation.
+const RUNS: [(Release, &str); 7] = [
     (SECOND, "runs/etcd-killed.jsonl.gz"),
     (SECOND, "runs/etcd-grow.jsonl.gz"),
     (THIRD, "runs/list-answer-lost.jsonl.gz"),
     (FOURTH, "runs/create-cluster.jsonl.gz"),
     (FIFTH, "runs/demo.jsonl.gz"),
     (SIXTH, "runs/demo.jsonl.gz"),
+    (SEVENTH, "runs/demo.jsonl.gz"),
 ];
 const LEDGERS: [&str; 2] = [
     "docs/results/rounds/2026-12-21-parallel.jsonl",
@@ -105,6 +107,7 @@ fn events_of_format_4_give_a_report_and_the_same_verdicts() {
         "exit code 0",
         "exit code 0",
         "exit code 100",
+        "exit code 100",
     ]) {
         let folder = Folder::new();
         folder.write("run/events.jsonl", &release.read(run));
@@ -161,7 +164,7 @@ fn ledgers_lose_no_key() {
         .map(|name| folder.read(name))
         .into_iter()
         .chain([SECOND, THIRD].map(|release| release.read("qualify/rounds.jsonl.gz")))
-        .chain([FIFTH, SIXTH].map(|release| release.read("rounds.jsonl")))
+        .chain([FIFTH, SIXTH, SEVENTH].map(|release| release.read("rounds.jsonl")))
     {
         ledger
             .lines()
@@ -186,6 +189,19 @@ fn ledgers_are_counted_also_after_todays_program_has_appended_to_them() {
     );
     assert!(output.stdout.contains("| new/passes |"), "{output:?}");
     assert_eq!(output.stdout.matches("| join/late-machines ").count(), 12);
+}
+
+#[test]
+fn a_failed_round_of_a_release_keeps_its_reason() {
+    for release in [SIXTH, SEVENTH] {
+        let folder = Folder::new();
+        folder.write("rounds.jsonl", &release.read("rounds.jsonl"));
+
+        let output = folder.joinder("report --rounds rounds.jsonl", 100);
+
+        assert_eq!(output.stderr, "");
+        assert!(output.stdout.contains("check / leader"), "{output:?}");
+    }
 }
 
 #[test]
@@ -290,6 +306,8 @@ fn a_saved_cluster_is_read_and_loses_no_key() {
         (FOURTH, "saved", 1),
         (FIFTH, "saved", 1),
         (SIXTH, "saved", 1),
+        (SEVENTH, "saved", 1),
+        (SEVENTH, "saved-format-2", 2),
     ] {
         let description = release.read(&format!("{name}/cluster.json"));
         assert_eq!(parse_json(&description)["format"], format);
@@ -319,6 +337,7 @@ fn a_file_of_explain_save_gives_the_same_result() {
         (FOURTH, "facts"),
         (FIFTH, "facts-with-etcd"),
         (SIXTH, "facts-with-etcd"),
+        (SEVENTH, "facts-with-etcd"),
     ] {
         let folder = Folder::new();
         folder.write("facts.json", &release.read(&format!("explain/{name}.json")));

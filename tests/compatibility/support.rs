@@ -16,7 +16,8 @@ pub(crate) const THIRD: Release = Release("e096be70");
 pub(crate) const FOURTH: Release = Release("870258d0");
 pub(crate) const FIFTH: Release = Release("ec4a185b");
 pub(crate) const SIXTH: Release = Release("624590a8");
-pub(crate) const RELEASES: [Release; 6] = [FIRST, SECOND, THIRD, FOURTH, FIFTH, SIXTH];
+pub(crate) const SEVENTH: Release = Release("0f45bb0f");
+pub(crate) const RELEASES: [Release; 7] = [FIRST, SECOND, THIRD, FOURTH, FIFTH, SIXTH, SEVENTH];
 
 /// A released commit.
 #[derive(Clone, Copy, Debug)]
