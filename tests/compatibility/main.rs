@@ -6,5 +6,6 @@ mod exit_codes;
 mod json_output;
 mod mock_engine;
 mod records;
+mod retired_keys;
 mod searches;
 mod support;

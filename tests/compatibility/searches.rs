@@ -42,6 +42,20 @@ fn a_stored_search_opens_with_its_findings() {
     folder.joinder(&format!("run {finding} --dry-run"), 0);
 }
 
+#[test]
+fn a_search_that_has_begun_online_goes_on_online() {
+    let folder = stored_search();
+
+    // The next workflow is written before the engine refuses its cluster.
+    folder.joinder("explore join --against v1.35.0 --deep", 4);
+    folder.joinder("explore join --artifacts new", 4);
+
+    let continued = folder.read(&format!("{SEARCH}/runs/012-good/workflow.yaml"));
+    assert!(continued.contains("offline: false"), "{continued}");
+    let begun = folder.read("new/runs/001-good/workflow.yaml");
+    assert!(!begun.contains("offline"), "{begun}");
+}
+
 /// A search finds and accepts its folder by the fingerprint. That changes with an edit of an example in `workflows/explore`, or
 /// with a new key of `cluster` whose default is serialized.
 #[test]
