@@ -14,7 +14,7 @@ use super::symptom::join_lines;
 use super::unretried_calls::{format_as_markdown, format_for_terminal};
 use joinder_model::text::Account;
 use joinder_model::text::markdown::escape_markdown;
-use joinder_model::text::style::{join_counts, one_line};
+use joinder_model::text::style::{count_of, join_counts, one_line};
 use joinder_report::{Confirmation, render_confirmed_issue};
 
 impl Novelty<'_> {
@@ -178,10 +178,7 @@ impl Progress<'_> {
     /// have failed because of 4 different bugs.
     pub(super) fn describe_counts(&self) -> String {
         let counts = self.count_trials();
-        let label_for_failed = match self.findings.len() {
-            1 => "with 1 finding".to_owned(),
-            count => format!("with {count} findings"),
-        };
+        let label_for_failed = format!("with {}", count_of(self.findings.len(), "finding"));
         let by_status = join_counts(&[
             (counts.passed, "passed"),
             (counts.failed_with_confirmed_bug, &label_for_failed),

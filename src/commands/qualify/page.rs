@@ -17,6 +17,7 @@ use joinder_model::event::upstream::kubeadm::warn_of_untested_version;
 use joinder_model::ledger::statistics::RoundOutcome;
 use joinder_model::text::Account;
 use joinder_model::text::markdown::{code_block, code_cell, code_span, escape_markdown, folded};
+use joinder_model::text::style::count_of;
 use joinder_report::account_of_reason;
 
 const PASSED_NOTE: &str = "Each line names a situation that was tested. *Passed* means that kubeadm and etcd did what the test expects. \
@@ -179,24 +180,24 @@ impl<'a> PageWriter<'a> {
         if !new_problems.is_empty() && kubeadm_report.is_some_and(DiffReport::has_new_problems) {
             format!(
                 "{} and the comparison of kubeadm found new problems in {new}.",
-                count_tests(new_problems.len())
+                count_of(new_problems.len(), "test")
             )
         } else if !new_problems.is_empty() {
             format!(
                 "{} found a new problem in {new}.",
-                count_tests(new_problems.len())
+                count_of(new_problems.len(), "test")
             )
         } else if !with_damage.is_empty() {
             format!(
                 "{} found damage in {new} that no known bug explains.",
-                count_tests(with_damage.len())
+                count_of(with_damage.len(), "test")
             )
         } else if let Some(headline) = self.kubeadm_headline(new) {
             headline
         } else if !unexplained.is_empty() {
             format!(
                 "Inconclusive: {} failed with both versions, and no known bug explains that.",
-                count_tests(unexplained.len())
+                count_of(unexplained.len(), "test")
             )
         } else if without_result.len() == comparison.tests().len()
             && !comparison.is_without_cluster()
@@ -498,7 +499,7 @@ impl<'a> PageWriter<'a> {
             let _ = writeln!(
                 text,
                 "\nWarning: a part is missing or has not finished: {} did not run with both versions.",
-                count_tests(missing)
+                count_of(missing, "test")
             );
         }
         for warning in self.comparison.warnings() {
@@ -594,13 +595,6 @@ impl<'a> PageWriter<'a> {
             let _ = write!(text, "; {}: {old_result}", self.old_name);
         }
         text
-    }
-}
-
-fn count_tests(count: usize) -> String {
-    match count {
-        1 => "1 test".to_owned(),
-        _ => format!("{count} tests"),
     }
 }
 

@@ -14,6 +14,7 @@ use crate::fault::{EtcdMethod, StepActivity};
 use joinder_cluster::agent_client::{AgentError, ProcessEvent};
 use joinder_cluster::node::Node;
 use joinder_cluster::{EmptySelection, Topology, check_selector, select_nodes};
+use joinder_model::text::style::count_of;
 use joinder_model::workflow::{Findings, KeyPath, OrderedMap, Scalar, Selector};
 use joinder_system::secret::Redactor;
 use joinder_system::shell;
@@ -118,10 +119,9 @@ impl RunStep for Exec {
     fn describe(&self) -> String {
         let command = match &self.command {
             ExecCommand::Command(argv) => shell::abbreviated_command_line(argv),
-            ExecCommand::Script(script) => match script.lines().count() {
-                1 => "a script of 1 line".to_owned(),
-                lines => format!("a script of {lines} lines"),
-            },
+            ExecCommand::Script(script) => {
+                format!("a script of {}", count_of(script.lines().count(), "line"))
+            }
         };
         let exit_code = match self.exit_code {
             0 => String::new(),
