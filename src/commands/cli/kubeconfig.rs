@@ -293,7 +293,10 @@ fn parse_config(text: &str) -> anyhow::Result<Value> {
     if text.trim().is_empty() {
         return Ok(json!({}));
     }
-    match serde_saphyr::from_str::<Value>(text)? {
+    // The lines around an error may have credentials.
+    let config = serde_saphyr::from_str::<Value>(text)
+        .map_err(|error| anyhow::anyhow!("{}", error.without_snippet()))?;
+    match config {
         Value::Null => Ok(json!({})),
         map @ Value::Object(_) => Ok(map),
         _ => bail!("it is not a map"),
@@ -404,6 +407,15 @@ mod tests {
 
     fn read(path: &Path) -> String {
         fs::read_to_string(path).expect("read")
+    }
+
+    #[test]
+    fn an_error_quotes_no_line_of_the_file() {
+        let error = parse_config("users:\n- user:\n    token: Zq1\n   name: a\n").unwrap_err();
+
+        let message = format!("{error:#}");
+        assert!(message.contains("line 4"), "{message}");
+        assert!(!message.contains("Zq1"), "{message}");
     }
 
     #[test]
