@@ -150,6 +150,27 @@ fn an_external_etcd_stays_external_and_where_it_is() {
 }
 
 #[test]
+fn the_api_server_reaches_an_external_etcd_without_the_proxy() {
+    for (no_proxy, expected) in [
+        ("", "10.213.7.11,10.213.7.12,10.213.7.13"),
+        (
+            "{name: no_proxy, value: localhost}",
+            "10.213.7.11,10.213.7.12,10.213.7.13,localhost",
+        ),
+    ] {
+        let result = translate(&format!(
+            "{CLUSTER}controlPlaneEndpoint: 192.0.2.9
+etcd: {{external: {{endpoints: ['https://localhost:2379']}}}}
+apiServer: {{extraEnvs: [{{name: HTTPS_PROXY, value: 'squid:3128'}}, {no_proxy}]}}"
+        ));
+
+        let documents = result.spec.kubeadm.expect("documents");
+        assert!(documents.contains(expected), "{documents}");
+        assert_eq!(documents.to_uppercase().matches("NO_PROXY").count(), 1);
+    }
+}
+
+#[test]
 fn only_a_setting_without_its_file_counts_as_missing() {
     for (text, path) in [
         (

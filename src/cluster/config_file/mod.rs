@@ -16,6 +16,7 @@ mod completeness_tests;
 mod conflicts;
 mod container_settings;
 mod document;
+mod etcd_proxy;
 #[cfg(test)]
 mod fidelity_tests;
 mod find_documents;

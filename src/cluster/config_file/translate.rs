@@ -7,6 +7,7 @@ use super::address_translator::{AddressTranslator, find_node};
 use super::change_report::ConfigReport;
 use super::container_settings::{adapt_etcd, adapt_to_containers};
 use super::document::Document;
+use super::etcd_proxy::bypass_proxy_for_etcd;
 use super::needed_files::ProvidedFiles;
 use super::read::{ConfigFile, Format};
 use super::removed_settings::planned_version;
@@ -38,6 +39,7 @@ impl ConfigFile {
 
         let translator = AddressTranslator::new(topology, network, &pod_subnets, self);
         translator.replace_addresses(&mut documents, report);
+        bypass_proxy_for_etcd(&mut documents, topology, network, report);
 
         let version = planned_version(spec);
         if let Some(version) = &version {
