@@ -137,6 +137,15 @@ pub(super) fn plan_case(
     upgrades::extend_default_timeouts(&mut workflow.tasks, &standalone, &topology);
     if !inputs.cluster.options.is_recorded {
         check_tasks_and_selectors(&workflow, &topology, &mut findings);
+        let chosen_etcd = inputs
+            .cluster
+            .options
+            .cluster
+            .external_etcd
+            .or(workflow.cluster.etcd.external);
+        if chosen_etcd.is_none() {
+            external_etcd::check_expected_voters(&workflow.tasks, &topology, &mut findings);
+        }
     }
     warn_of_other_version_in_image(&workflow.cluster, &topology.spec, &mut findings);
     warn_of_lost_upgrade(&workflow, &topology.spec, &mut findings);

@@ -79,6 +79,43 @@ pub(super) fn check_task(
     }
 }
 
+/// Reports the first expectation that counts on a member for each control-plane node, in a workflow that was written for stacked
+/// etcd. It would fail whatever kubeadm does.
+pub(super) fn check_expected_voters(
+    tasks: &[Task],
+    topology: &Topology,
+    findings: &mut Findings<'_>,
+) {
+    if topology.spec.etcd.external != Some(EtcdPlacement::OwnNodes) {
+        return;
+    }
+    let members = topology.count_nodes(Role::EtcdHost);
+
+    for (index, task) in tasks.iter().enumerate() {
+        // These may change the member list themselves.
+        if matches!(
+            task.step,
+            Step::Member(_) | Step::Exec(_) | Step::Cmd(_) | Step::Group(_)
+        ) {
+            return;
+        }
+        let voters = task
+            .expect
+            .members
+            .as_ref()
+            .and_then(|members| members.voters);
+        if voters.is_some_and(|voters| !voters.contains(members.into())) {
+            let task_path = KeyPath::default().key("tasks").index(index);
+            findings.report_with_help(
+                &task_path.key("expect").key("members").key("voters"),
+                format!("the configuration file has an external etcd, which has {members} voters however many nodes join"),
+                "change this, or use a workflow such as join/untimed",
+            );
+            return;
+        }
+    }
+}
+
 fn step_needs_stacked_etcd(step: &Step, placement: EtcdPlacement) -> bool {
     match step {
         Step::Advise(_)

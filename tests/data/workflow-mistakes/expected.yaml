@@ -166,3 +166,9 @@
   has: '1 case, 1 task'
   lacks: 'warning'
   exitCode: 0
+
+- files: [two-voters.yaml]
+  command: run --dry-run --config ../config-mistakes/external-etcd-and-audit.yaml
+  answer: The run would fail whatever kubeadm does.
+  has: 'external etcd, which has 3 voters'
+  exitCode: 3
