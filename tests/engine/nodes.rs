@@ -23,6 +23,17 @@ async fn a_node_that_dies_while_booting_is_reported_with_its_last_lines() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn retain_keeps_a_node_that_has_died_while_booting() {
+    let rig = Rig::new();
+    rig.engine.exit_on_start("one-control-plane-2", 7, "");
+
+    let run = rig.run_and_retain(&standard_plan("one", "serial")).await;
+
+    run.assert_aborted();
+    assert_contains(&run.leftovers.join(", "), "container one-control-plane-2");
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_node_that_dies_during_its_join_fails_alone() {
     let rig = Rig::new();
     let node = "one-control-plane-3";

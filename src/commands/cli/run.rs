@@ -621,8 +621,8 @@ impl RunCommand<'_> {
         if let Some(ledger) = complete_ledger {
             print_ledger_hint(&ledger);
         }
-        if self.options.retain && abort_result.is_ok() {
-            print_retain_hints(cluster_names);
+        if self.options.retain {
+            print_retain_hints(cluster_names, abort_result.is_err());
         }
 
         abort_result?;
@@ -801,7 +801,12 @@ fn print_ledger_hint(ledger: &Path) {
     ));
 }
 
-fn print_retain_hints(cluster_names: &BTreeSet<String>) {
+fn print_retain_hints(cluster_names: &BTreeSet<String>, was_aborted: bool) {
+    // A cluster of that name may then be another run's.
+    if was_aborted {
+        stderr::print("--retain keeps any nodes that this run has created: joinder get clusters");
+        return;
+    }
     for name in cluster_names {
         stderr::print(&format!(
             "cluster kept because of --retain: joinder get nodes --name {name}; joinder delete cluster --name {name}"

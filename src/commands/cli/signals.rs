@@ -91,7 +91,7 @@ impl Signals {
     }
 
     /// Whether the command was stopped because its environment is unusable.
-    pub(super) fn is_aborted(&self) -> bool {
+    fn is_aborted(&self) -> bool {
         self.stop.abort.reason().is_some()
     }
 }

@@ -334,21 +334,6 @@ impl TaskSequence<'_> {
     }
 }
 
-/// Like [`run_case`], but removes the cluster in spite of `retain` if the run was aborted. An abort
-/// means that the environment has turned out to be unusable, so the nodes are of no use.
-pub(super) async fn run_case_and_delete_if_aborted(
-    plan: &Plan,
-    context: &mut CaseContext,
-    stop: &Stop,
-    retain: bool,
-) -> CaseResult {
-    let mut result = run_case(plan, context, stop, retain).await;
-    if retain && is_aborted(stop) {
-        result.has_leftovers = clean_up(context, stop).await.is_err();
-    }
-    result
-}
-
 /// The result of a case whose purpose is its cluster.
 pub(crate) struct CreationResult {
     pub(crate) case: CaseResult,
@@ -359,8 +344,7 @@ pub(crate) struct CreationResult {
 /// Runs the tasks of `joinder create cluster`, and keeps the cluster if none of them has failed or
 /// was interrupted.
 ///
-/// An incomplete cluster is removed, unless the user wants to inspect it (`keep_on_failure`). If the run was
-/// aborted because the environment is unusable, it is removed even then.
+/// An incomplete cluster is removed, unless the user wants to inspect it (`keep_on_failure`).
 pub(crate) async fn run_and_keep_on_success(
     plan: &Plan,
     context: &mut CaseContext,
@@ -372,8 +356,7 @@ pub(crate) async fn run_and_keep_on_success(
 
     let was_interrupted = stop.soft.is_cancelled();
     let is_complete = result.first_failure.is_none() && !was_interrupted;
-    let may_be_inspected = keep_on_failure && !is_aborted(stop);
-    let keeps_cluster = is_complete || may_be_inspected;
+    let keeps_cluster = is_complete || keep_on_failure;
     if !keeps_cluster {
         result.has_leftovers = clean_up(context, stop).await.is_err();
     }
@@ -381,10 +364,6 @@ pub(crate) async fn run_and_keep_on_success(
         case: result,
         is_complete,
     }
-}
-
-fn is_aborted(stop: &Stop) -> bool {
-    stop.abort.reason().is_some()
 }
 
 /// Whether nodes may exist after this task, so that the end of the case has to remove them.

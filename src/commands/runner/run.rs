@@ -4,7 +4,7 @@ use std::io;
 use std::path::{Path, PathBuf, absolute};
 use std::sync::Arc;
 
-use super::case::run_case_and_delete_if_aborted;
+use super::case::run_case;
 use super::case_setup::{
     CasePaths, ConnectedEngine, ContextBuilder, REMOVAL_TIMEOUT, WithNeighbours,
 };
@@ -357,12 +357,7 @@ impl Run<'_> {
         let started = self.start_case(case, folder, &context.images);
         builder.warn_of_low_capacity(&context);
         // Boxed, because the steps' futures are nested almost as deeply as the compiler allows.
-        let running_case = Box::pin(run_case_and_delete_if_aborted(
-            &case.plan,
-            &mut context,
-            self.stop,
-            keeps_cluster,
-        ));
+        let running_case = Box::pin(run_case(&case.plan, &mut context, self.stop, keeps_cluster));
         let running_case = Box::pin(async {
             if case.plan.creates_nodes() {
                 let name = &case.plan.topology.name;
