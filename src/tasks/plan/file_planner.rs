@@ -104,7 +104,7 @@ fn explain_config_file(path: &Path, format: Format) -> Problem {
     let path = path.display().to_string();
     Problem::without_position(format!("{path} is {}, not a workflow", format.describe())).with_help(
         format!(
-            "test joins with it: joinder run join/parallel --config {}",
+            "test joins with it: joinder run join/untimed --config {}",
             quoted(&path)
         ),
     )
@@ -462,7 +462,26 @@ impl MatrixPlanner<'_> {
         let mut plan = plan_case(&root, inputs, case_problems)?;
         plan.line_warnings.extend_from_slice(&self.warnings);
         case_problems.extend(self.check_version_reaches_nodes(&plan));
+        case_problems.extend(self.check_callers_kubeconfig_is_unused(&plan));
         Ok(plan)
+    }
+
+    /// Templates are evaluated before the test cluster exists, so theirs is not the `KUBECONFIG` that commands get.
+    fn check_callers_kubeconfig_is_unused(&self, plan: &Plan) -> Option<Problem> {
+        const NAME: &str = "KUBECONFIG";
+        let is_defined = self.workflow.env.contains_key(NAME);
+        let tasks = self.workflow.root.get("tasks").into_iter();
+        let is_used = tasks
+            .flat_map(YamlNode::texts)
+            .any(|text| expand::reads_env(text, NAME));
+
+        (is_used && !is_defined && plan.creates_nodes()).then(|| {
+            Problem::without_position("`.env.KUBECONFIG` is your own kubeconfig, not that of the test cluster")
+                .with_help(
+                    "leave it out, because commands get the test cluster's `KUBECONFIG`; for your own, define \
+                     `env: {OWN_KUBECONFIG: \"{{ .env.KUBECONFIG }}\"}`",
+                )
+        })
     }
 
     /// A version from the command line or the matrix would be reported as tested.

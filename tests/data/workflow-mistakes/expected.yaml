@@ -124,6 +124,11 @@
   has: 'this replaces the plugin'
   exitCode: 3
 
+- files: [callers-kubeconfig.yaml]
+  answer: Refused, because kubectl would reach the cluster of the user.
+  has: 'is your own kubeconfig'
+  exitCode: 3
+
 - files: [fixed-image.yaml]
   answer: Both cases would test the same image.
   has: '(?s)because `image` does.*its tag says v1.35.0, not v1.37'

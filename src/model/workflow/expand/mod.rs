@@ -18,6 +18,7 @@ mod vars;
 pub use cluster_values::uses_cluster_values;
 pub use import::{FlattenedFile, resolve_imports};
 pub use matrix::{AxisValue, CaseFilter, Combination, combine_axes, read_axes};
+pub use references::reads_env;
 pub use release_labels::{ReleaseLabels, is_release_label};
 pub use render_tree::{ARTIFACTS_PLACEHOLDER, render_case};
 pub use template::render_template;

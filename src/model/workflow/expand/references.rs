@@ -299,3 +299,11 @@ fn split_identifier(text: &str) -> (&str, &str) {
 fn is_identifier_char(character: char) -> bool {
     character.is_alphanumeric() || character == '_'
 }
+
+/// Whether a template in the text reads this variable of the environment itself, and not through a var.
+pub fn reads_env(text: &str, name: &str) -> bool {
+    let is_variable = |reference: &Reference| {
+        reference.namespace == Some(Namespace::Env) && reference.name == name
+    };
+    find_references(text).iter().any(is_variable) || text.contains(&format!("{INDEX_ENV}{name}\""))
+}
