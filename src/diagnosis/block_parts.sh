@@ -31,11 +31,11 @@ nodes=$(kubectl --kubeconfig /etc/kubernetes/admin.conf --request-timeout 10s ge
 
 ## check-not-started
 # After an init, the kubelet has its certificate even without a cluster. kubeadm only points to that file at the end, and only pods from
-# an API server have a UUID.
+# an API server have a UUID. Behind a load balancer without a backend, kubectl retries until its timeout.
 [ "$has_replied" = no ] || give_up 'the cluster has started meanwhile'
 [ ! -e /etc/kubernetes/kubelet.conf ] || lacks kubelet-client-current /etc/kubernetes/kubelet.conf || give_up 'the cluster has started, and cannot be asked'
 echo /var/lib/kubelet/pods/* | lacks 'pods/[^ ]*-' || give_up 'the cluster has run pods, and cannot be asked'
-[ ! -e /etc/kubernetes/admin.conf ] || echo "$nodes" | grep -Eq 'was refused|Unable to connect to the server|Error from server' || give_up "kubectl does not work: $nodes"
+[ ! -e /etc/kubernetes/admin.conf ] || echo "$nodes" | grep -Eq 'was refused|Unable to connect to the server|Error from server|error from a previous attempt' || give_up "kubectl does not work: $nodes"
 
 ## check-no-ready-node
 echo "$nodes" | lacks -w Ready || give_up 'this cluster has a Ready Node'

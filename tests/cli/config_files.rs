@@ -47,3 +47,51 @@ fn the_carets_stay_below_their_text_behind_a_masked_secret() {
         assert_eq!(column_of("oops: 1"), column_of("^^^^"), "{printed}");
     }
 }
+
+#[test]
+fn only_a_group_that_runs_kubeadm_can_expect_its_refusal() {
+    let cluster =
+        "{controlPlanes: 2, kubeadm: '{kind: InitConfiguration, bootstrapTokens: [{token: bad}]}'}";
+    for (step, code) in [("cmd: 'true'", 3), ("join: {}", 0)] {
+        let group =
+            format!("{{name: g, ignoreError: true, group: {{tasks: [{{name: c, {step}}}]}}}}");
+        let text =
+            format!("version: 2\ncluster: {cluster}\ntasks: [{{name: i, init: {{}}}}, {group}]");
+        let directory = TempDir::new().expect("a directory");
+        let file = directory.path().join("w.yaml");
+        fs::write(&file, text).expect("written");
+
+        let output = joinder(&["lint", path_arg(&file)]);
+
+        assert_eq!(output.status.code(), Some(code), "{}", stderr_of(&output));
+    }
+}
+
+#[test]
+fn capi_drops_the_identity_of_a_file_and_refuses_that_of_a_workflow() {
+    let directory = TempDir::new().expect("a directory");
+    let file = directory.path().join("mine.yaml");
+    let workflow = directory.path().join("w.yaml");
+    for document in [
+        "{kind: ClusterConfiguration, clusterName: oak}",
+        "{kind: InitConfiguration, bootstrapTokens: [{ttl: 24h0m0s}]}",
+    ] {
+        let cluster = format!("{{controlPlanes: 3, kubeadm: '{document}'}}");
+        let text =
+            format!("version: 2\ncluster: {cluster}\ntasks: [{{name: c, capi: {{replicas: 3}}}}]");
+        fs::write(&file, document).expect("written");
+        fs::write(&workflow, text).expect("written");
+
+        let with_file = joinder(&[
+            "run",
+            "capi/scale",
+            "--dry-run",
+            "--config",
+            path_arg(&file),
+        ]);
+        let refusal = stderr_of(&joinder(&["run", "--dry-run", path_arg(&workflow)]));
+
+        assert!(with_file.status.success(), "{}", stderr_of(&with_file));
+        assert!(refusal.contains("Cluster API sets"), "{refusal}");
+    }
+}

@@ -33,6 +33,7 @@ esac";
 
 const CURL: &str = "echo peerURLs $(cat members)";
 const REFUSED: &str = "echo 'The connection to the server 192.0.2.10:6443 was refused' >&2; exit 1";
+const NO_BACKEND: &str = "echo 'error: client rate limiter Wait returned an error: context deadline exceeded - error from a previous attempt: EOF' >&2; exit 1";
 
 /// The blocks in the answer for these inputs in `tests/data/explain`, or for a topic.
 pub(crate) fn printed_blocks(arguments: &[&str]) -> Vec<String> {
@@ -228,7 +229,11 @@ fn a_failed_init_is_undone_unless_its_cluster_has_started() {
     let planned = printed_blocks(&inputs).remove(0);
     let manual = printed_blocks(&["clean-up"]).pop().expect("a block");
     for block in [&planned, &manual] {
-        assert_resets_with_a_copy(&node_after_failed_init(), block);
+        for kubectl in [REFUSED, NO_BACKEND] {
+            let node = node_after_failed_init();
+            node.stub("bin/kubectl", kubectl);
+            assert_resets_with_a_copy(&node, block);
+        }
     }
 
     let serving = node_after_failed_init();

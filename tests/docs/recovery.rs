@@ -250,6 +250,20 @@ fn a_node_is_only_reset_with_evidence_that_its_member_is_gone() {
 }
 
 #[test]
+fn a_member_with_several_peer_urls_is_found_in_the_list() {
+    let node = control_plane_node();
+    let manifest = MANIFEST.replace("https://cp1:2380", "https://[::1]:2380,https://cp1:2380");
+    node.write("etc/kubernetes/manifests/etcd.yaml", &manifest);
+    let members = r#"{"peerURLs":["https://[::1]:2380","https://cp1:2380"]}"#;
+    node.stub("bin/curl", &format!("echo '{members}'"));
+
+    let output = paste_blocks(&node, &["kubeadm reset"], "cp2");
+
+    let stderr = String::from_utf8_lossy(&output.stderr);
+    assert!(stderr.contains("still in the list"), "{stderr}");
+}
+
+#[test]
 fn etcdctl_runs_in_kubeadms_pod_even_if_another_has_an_etcd() {
     let containers = "\
 CONTAINER IMAGE CREATED STATE NAME ATTEMPT POD ID POD NAMESPACE

@@ -107,7 +107,10 @@ tasks:
       if [ "$peer" != none ]; then
         members=$(curl -fsS -m 10 --noproxy '*' --cacert $pki/ca.crt --cert $pki/server.crt --key $pki/server.key -d '{}' "https://$peer:2379/v3/cluster/member/list")
         [[ $members = *peerURLs* ]] || give_up "$peer has sent no member list"
-        [[ $members != *"$url"* ]] || give_up 'this member is still in the list: remove it first'
+        IFS=, read -ra urls <<<"$url"
+        for url in "${urls[@]}"; do
+          [[ $members != *"$url"* ]] || give_up 'this member is still in the list: remove it first'
+        done
       fi
       if metrics=$(curl -fs -m 10 --noproxy '*' "${metrics_url%%,*}/metrics"); then
         [[ $metrics = *'etcd_server_has_leader 0'* ]] || give_up 'this member still works: remove it first'

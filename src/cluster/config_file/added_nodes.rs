@@ -66,6 +66,33 @@ impl ConfigFile {
         settings
     }
 
+    /// Returns `settings` without the mounts that an added node lacks, if that node reads `document`. They cannot supply its files.
+    pub(super) fn without_unshared_mounts(
+        &self,
+        settings: &[NodeSettings],
+        document: &Document,
+        topology: &Topology,
+    ) -> Vec<NodeSettings> {
+        let reading_roles: &[Role] = match document.kind {
+            CLUSTER_CONFIGURATION | INIT_CONFIGURATION => &[Role::ControlPlane],
+            _ => &ROLES,
+        };
+
+        let mut shared = settings.to_vec();
+        for &role in reading_roles {
+            if self.added_nodes(role, topology).is_empty() {
+                continue;
+            }
+            let originals = self.nodes_to_copy(role);
+            for mount in originals.iter().flat_map(|node| self.mounts_of(node)) {
+                if self.state_directory_in(mount).is_some() {
+                    remove_mount(&mut shared, &originals, mount);
+                }
+            }
+        }
+        shared
+    }
+
     /// The `JoinConfiguration`s of the added nodes. `documents` are those of the file's own nodes, already adapted.
     pub(super) fn documents_for_added_nodes(
         &self,

@@ -83,7 +83,10 @@ impl ConfigReport {
 
     pub(super) fn warn_of_missing_files(&mut self) {
         for file in self.missing_files.clone() {
-            self.warn(&file.describe());
+            self.warn(&format!(
+                "{}. A run cannot pass without it",
+                file.describe()
+            ));
         }
     }
 

@@ -6,7 +6,7 @@ use super::tests::{CLUSTER, INIT, JOIN, KIND, Translated, error_of, translate, t
 use super::{ConfigFile, VersionSource};
 use crate::node::Role;
 use crate::node_settings::MergedNodeSettings;
-use joinder_model::workflow::{ClusterSpec, EtcdPlacement};
+use joinder_model::workflow::{ClusterSpec, EtcdPlacement, NodeSettings, Selector, SelectorTerm};
 
 /// With three control-plane nodes and two workers, whatever the file has.
 fn translate_into_five_nodes(text: &str) -> Translated {
@@ -198,6 +198,77 @@ fn only_a_setting_without_its_file_counts_as_missing() {
         let missing = record.missing_files.first().map(|file| file.path.as_str());
         assert_eq!(missing, path, "{text}");
         assert_eq!(record.settings.len(), 1, "{record:?}");
+    }
+}
+
+/// A cluster in which all nodes have this mount, as with `--volume`.
+fn spec_with_volume(control_planes: u8, volume: &str) -> ClusterSpec {
+    let settings = NodeSettings {
+        mounts: vec![volume.to_owned()],
+        ..NodeSettings::for_nodes(Selector(vec![SelectorTerm::All]))
+    };
+    ClusterSpec {
+        control_planes: Some(control_planes),
+        workers: 1,
+        nodes: vec![settings],
+        ..ClusterSpec::default()
+    }
+}
+
+#[test]
+fn a_mount_without_its_source_supplies_nothing() {
+    let text = format!("{INIT}patches: {{directory: /srv/patches}}");
+    for (source, is_missing) in [("/no/such", true), ("/usr", false), ("named", false)] {
+        let spec = spec_with_volume(1, &format!("{source}:/srv/patches"));
+
+        let result = translate_into(&text, spec).expect("a usable file");
+
+        assert_eq!(result.report.missing_files.len(), usize::from(is_missing));
+        assert_eq!(result.warnings().contains("cannot pass"), is_missing);
+    }
+}
+
+#[test]
+fn a_file_in_a_mount_that_added_nodes_lack_is_missing() {
+    let node = mounts(&["/etc/kubernetes/pki"]);
+    let patch = "{kind: ClusterConfiguration, apiServer: {extraArgs: {audit-policy-file: /etc/kubernetes/pki/audit.yaml}}}";
+    let text = format!("{KIND}nodes: [{{{node}, kubeadmConfigPatches: ['{patch}']}}]");
+
+    for (control_planes, volume, missing_count) in [
+        (3, "/usr:/other", 1),
+        (1, "/usr:/other", 0),
+        (3, "/usr:/etc/kubernetes/pki/audit.yaml", 0),
+    ] {
+        let spec = spec_with_volume(control_planes, volume);
+
+        let report = translate_into(&text, spec).expect("a usable file").report;
+
+        assert_eq!(report.missing_files.len(), missing_count, "{report:?}");
+    }
+}
+
+#[test]
+fn the_files_that_kubeadm_writes_for_the_kubelet_are_not_missing() {
+    let result = translate(&format!(
+        "{INIT}nodeRegistration:
+  kubeletExtraArgs:
+  - {{name: config, value: /var/lib/kubelet/config.yaml}}
+  - {{name: bootstrap-kubeconfig, value: /etc/kubernetes/bootstrap-kubelet.conf}}"
+    ));
+
+    assert_eq!(result.report.missing_files, []);
+}
+
+#[test]
+fn a_json_patch_can_replace_each_eviction_threshold_of_kind() {
+    for signal in ["imagefs.available", "nodefs.available", "nodefs.inodesFree"] {
+        let patch = format!("[{{op: replace, path: /evictionHard/{signal}, value: 5%}}]");
+
+        let result = translate(&format!(
+            "{KIND}kubeadmConfigPatchesJSON6902: [{{kind: KubeletConfiguration, patch: '{patch}'}}]"
+        ));
+
+        assert_eq!(result.report.to_record().settings, ["evictionHard"]);
     }
 }
 

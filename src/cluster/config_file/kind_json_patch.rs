@@ -111,7 +111,7 @@ fn outline_of_generated_document(kind: &str) -> Value {
         KUBELET_CONFIGURATION => json!({
             "cgroupDriver": "",
             "cgroupRoot": "",
-            "evictionHard": {},
+            "evictionHard": {"imagefs.available": "", "nodefs.available": "", "nodefs.inodesFree": ""},
             "failSwapOn": "",
             "imageGCHighThresholdPercent": "",
         }),

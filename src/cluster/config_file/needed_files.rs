@@ -35,6 +35,10 @@ const KUBEADM_KUBECONFIGS: [&str; 4] = [
     "scheduler.conf",
     "kubelet.conf",
 ];
+const KUBEADM_FILES_FOR_KUBELET: [&str; 2] = [
+    "/etc/kubernetes/bootstrap-kubelet.conf",
+    "/var/lib/kubelet/config.yaml",
+];
 /// Below `certificatesDir`, without their extensions.
 const KUBEADM_CERTIFICATES: [&str; 11] = [
     "ca",
@@ -188,7 +192,11 @@ impl ProvidedFiles<'_> {
             .iter()
             .any(|name| without_extension == Path::new(self.certificates_dir).join(name));
 
-        is_kubeconfig || is_certificate_or_key
+        let is_for_kubelet = KUBEADM_FILES_FOR_KUBELET
+            .iter()
+            .any(|file| path == Path::new(file));
+
+        is_kubeconfig || is_certificate_or_key || is_for_kubelet
     }
 
     pub(super) fn is_provided_by_user(&self, path: &Path) -> bool {
@@ -302,8 +310,15 @@ fn mounts_over(settings: &NodeSettings, path: &Path) -> bool {
     settings
         .mounts
         .iter()
+        .filter(|mount| !lacks_source(mount))
         .filter_map(|mount| mount_target(mount))
         .any(|target| target.starts_with(path) || path.starts_with(target))
+}
+
+/// The engine would mount an empty directory. A source that is no absolute path is the name of a volume.
+fn lacks_source(mount: &str) -> bool {
+    let source = Path::new(mount.split(':').next().unwrap_or_default());
+    source.is_absolute() && !source.exists()
 }
 
 /// Returns `TO` of `FROM:TO[:ro]`.

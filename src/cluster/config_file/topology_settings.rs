@@ -18,7 +18,7 @@ use crate::kubeadm::version_rules::VersionRules;
 use crate::node::path::API_PORT;
 use crate::split_endpoint;
 use joinder_containers::image::version::VersionRequest;
-use joinder_model::workflow::file::{Problem, SkippedChecksNote, render_warning};
+use joinder_model::workflow::file::{Problem, SkippedChecksNote};
 use joinder_model::workflow::limits::MAX_PROBLEMS;
 use joinder_model::workflow::{
     ClusterSpec, Discovery, Endpoint, EtcdPlacement, IpFamily, IpVersion, Problems,
@@ -87,12 +87,12 @@ impl ConfigFile {
             ..ConfigReport::default()
         };
         // With one too many, the report says that there are more.
-        for warning in self.warnings.iter().take(MAX_PROBLEMS + 1) {
-            report.add_warning(render_warning(warning, &self.sources));
+        let warnings = self.warnings.iter().take(MAX_PROBLEMS + 1);
+        for warning in self.sources.render_warnings(warnings) {
+            report.add_warning(warning);
         }
-        for refusal in self.refusals.iter().take(MAX_PROBLEMS) {
-            report.refusals.push(render_warning(refusal, &self.sources));
-        }
+        let refusals = self.refusals.iter().take(MAX_PROBLEMS);
+        report.refusals = self.sources.render_warnings(refusals);
         for setting in self.omissions.settings.iter().take(MAX_PROBLEMS) {
             report.add_omission(setting);
         }

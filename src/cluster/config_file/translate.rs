@@ -34,7 +34,7 @@ impl ConfigFile {
 
         let mut documents = self.documents_for_nodes(topology, report);
         let pod_subnets = self.fit_pod_ranges(&mut documents, topology, network, report)?;
-        self.remove_unusable_settings(&mut documents, spec, report);
+        self.remove_unusable_settings(&mut documents, spec, topology, report);
         report.warn_of_missing_files();
 
         let translator = AddressTranslator::new(topology, network, &pod_subnets, self);
@@ -57,11 +57,11 @@ impl ConfigFile {
             .map_err(|error| self.error(Problem::without_position(error.to_string())))
     }
 
-    fn provided_files<'a>(&'a self, spec: &'a ClusterSpec) -> ProvidedFiles<'a> {
+    fn provided_files<'a>(&'a self, node_settings: &'a [NodeSettings]) -> ProvidedFiles<'a> {
         let certificates_dir = self.text(CLUSTER_CONFIGURATION, "/certificatesDir");
         ProvidedFiles {
             certificates_dir: certificates_dir.unwrap_or(path::PKI_DIR),
-            node_settings: &spec.nodes,
+            node_settings,
         }
     }
 
@@ -72,7 +72,7 @@ impl ConfigFile {
         topology: &Topology,
         report: &mut ConfigReport,
     ) {
-        let provided_files = self.provided_files(spec);
+        let provided_files = self.provided_files(&spec.nodes);
         for mount in &self.omissions.missing_mounts {
             let is_supplied = provided_files.is_provided_by_user(Path::new(&mount.container_path));
             if !is_supplied && !is_missing_node(topology, &mount.node) {
@@ -87,10 +87,13 @@ impl ConfigFile {
         &self,
         documents: &mut [Document],
         spec: &ClusterSpec,
+        topology: &Topology,
         report: &mut ConfigReport,
     ) {
-        let provided_files = self.provided_files(spec);
         for document in documents {
+            let node_settings = self.without_unshared_mounts(&spec.nodes, document, topology);
+            let provided_files = self.provided_files(&node_settings);
+
             adapt_etcd(document, spec.etcd.external, report);
             adapt_to_containers(document, report);
             provided_files.remove_settings_without_files(document, report);

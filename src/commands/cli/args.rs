@@ -143,7 +143,7 @@ pub(super) struct ExecArgs {
 #[command(
     args = refused_flags(),
     group = ArgGroup::new("preview").args(["list", "dry_run"]),
-    after_help = "Examples:\n  joinder run join/first\n  joinder run join/untimed --kubeadm ./kubeadm\n  joinder run join/parallel --config kubeadm.yaml\n  joinder run join/matrix --case order=parallel,controlPlanes=3 --kubernetes v1.37.2\n  joinder run faults/ --list\n\nProgress and results go to standard error; the output of --list and --dry-run goes to standard output."
+    after_help = "Examples:\n  joinder run join/first\n  joinder run join/untimed --kubeadm ./kubeadm\n  joinder run join/untimed --config kubeadm.yaml\n  joinder run join/matrix --case order=parallel,controlPlanes=3 --kubernetes v1.37.2\n  joinder run faults/ --list\n\nProgress and results go to standard error; the output of --list and --dry-run goes to standard output."
 )]
 pub(super) struct RunArgs {
     /// Workflow files, directories, examples from `joinder get workflows`, or groups of examples such as join/

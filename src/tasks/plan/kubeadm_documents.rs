@@ -38,14 +38,14 @@ fn expects_kubeadm_to_fail(plan: &Plan) -> bool {
     !plan.known_bad.is_empty()
         || !plan.invariants.violated.is_empty()
         || plan.all_tasks().any(|task| {
-            task.expects_failed_joins() || (task.ignore_error && may_read_documents(&task.step))
+            task.expects_failed_joins() || (task.ignore_error && may_read_documents(task))
         })
 }
 
 /// A clean-up command whose error is ignored says nothing about kubeadm.
-fn may_read_documents(step: &Step) -> bool {
-    matches!(
-        step,
+fn may_read_documents(task: &Task) -> bool {
+    let runs_kubeadm = matches!(
+        task.step,
         Step::Init(_)
             | Step::Join(_)
             | Step::Scale(_)
@@ -53,8 +53,8 @@ fn may_read_documents(step: &Step) -> bool {
             | Step::Upgrade(_)
             | Step::Capi(_)
             | Step::Install(_)
-            | Step::Group(_)
-    )
+    );
+    runs_kubeadm || task.group_tasks().iter().any(may_read_documents)
 }
 
 /// The keys `kubeadm` of the cluster, of its nodes, and of the steps.

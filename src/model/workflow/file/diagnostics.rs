@@ -1,5 +1,6 @@
 //! Displays errors with `file:line:column`, the line, a caret, and advice.
 
+use std::collections::BTreeMap;
 use std::fmt;
 
 use annotate_snippets::{AnnotationKind, Group, Level, Renderer, Snippet};
@@ -99,11 +100,11 @@ impl Problems {
     }
 
     /// One error in the style of rustc: the message, the source line with a caret, advice, and the other places that have the same error.
-    fn render(&self, problem: &DistinctProblem<'_>) -> String {
+    fn render(&self, problem: &DistinctProblem<'_>, files: &mut MaskedFiles<'_>) -> String {
         let has_repetitions = !problem.repetitions.is_empty();
         let note = has_repetitions.then(|| self.describe_repetitions(&problem.repetitions));
 
-        let text = render_problem(Level::ERROR, problem.first, note, &self.sources);
+        let text = render_problem(Level::ERROR, problem.first, note, files);
         // If the error is about another file that the workflow names, the errors in that file follow.
         match &problem.first.errors_in_named_file {
             Some(errors) => format!("{text}\n\n{errors}"),
@@ -128,10 +129,40 @@ impl Problems {
     }
 }
 
-/// Renders a warning with its source line and a caret. The word `warning` is left out, because it is added when the
-/// text is shown.
-pub fn render_warning(warning: &Problem, sources: &Sources) -> String {
-    render_problem(Level::WARNING.no_name(), warning, None, sources)
+impl Sources {
+    /// Renders each warning with its source line and a caret, but without the word `warning`.
+    pub fn render_warnings<'a>(
+        &self,
+        warnings: impl IntoIterator<Item = &'a Problem>,
+    ) -> Vec<String> {
+        let mut files = MaskedFiles::new(self);
+        warnings
+            .into_iter()
+            .map(|warning| render_problem(Level::WARNING.no_name(), warning, None, &mut files))
+            .collect()
+    }
+}
+
+/// Masks each file only once, because that is slow for a large one.
+struct MaskedFiles<'a> {
+    sources: &'a Sources,
+    by_index: BTreeMap<usize, MaskedFile<'a>>,
+}
+
+impl<'a> MaskedFiles<'a> {
+    fn new(sources: &'a Sources) -> Self {
+        Self {
+            sources,
+            by_index: BTreeMap::new(),
+        }
+    }
+
+    fn mask_file(&mut self, index: usize) -> &MaskedFile<'a> {
+        let text = self.sources.text(index);
+        self.by_index
+            .entry(index)
+            .or_insert_with(|| MaskedFile::new(text))
+    }
 }
 
 /// Renders the message, the source line with a caret, the advice and a note, without the secrets of the file.
@@ -139,14 +170,15 @@ fn render_problem(
     level: Level<'_>,
     problem: &Problem,
     note: Option<String>,
-    sources: &Sources,
+    files: &mut MaskedFiles<'_>,
 ) -> String {
     let Some(position) = problem.position else {
         let title = Group::with_title(level.primary_title(problem.message.as_str()));
         return render_with_footers(title, problem.help.clone(), note);
     };
 
-    let file = MaskedFile::new(sources.text(position.file));
+    let sources = files.sources;
+    let file = files.mask_file(position.file);
     let message = file.mask_message(&problem.message, position);
     let help = problem
         .help
@@ -184,10 +216,11 @@ impl fmt::Display for Problems {
     /// Each error with `file:line:column`, its line, a caret, and advice. An error that occurs in several places is displayed once.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let distinct_problems = self.group_repetitions();
+        let mut files = MaskedFiles::new(&self.sources);
         let rendered: Vec<String> = distinct_problems
             .iter()
             .take(MAX_DISPLAYED_PROBLEMS)
-            .map(|problem| self.render(problem))
+            .map(|problem| self.render(problem, &mut files))
             .collect();
         f.write_str(&rendered.join("\n\n"))?;
 

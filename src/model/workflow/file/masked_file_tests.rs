@@ -9,7 +9,11 @@ use proptest::test_runner::Config;
 use super::{Position, Problem, Problems, SkippedChecksNote, Sources};
 
 /// `§` stands for the password. Each of these is broken further.
-const FILES: [&str; 20] = [
+const FILES: [&str; 24] = [
+    "env:\n- name: AWS_SECRET_ACCESS_KEY\n  value: a\n  value: §\n",
+    "env:\n- value: §\n  value: a\n  name: DB_PASS\n",
+    "env:\n- name: DB_PASS\n- value: §\n",
+    "env:\n- name: AWS_SECRET_ACCESS_KEY\n  §\n- name: b\n",
     "env:\n- name: AWS_SECRET_ACCESS_KEY\n  value: §\n",
     "env:\n- name: AWS_SECRET_ACCESS_KEY\n  valeu: §\n",
     "env:\n- name: AWS_SECRET_ACCESS_KEY\n  value §\n",

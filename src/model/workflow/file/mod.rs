@@ -19,7 +19,7 @@ mod yaml11;
 mod yaml_secrets;
 
 pub use decode_all::decode;
-pub use diagnostics::{Problems, SkippedChecksNote, render_warning, should_stop_checking};
+pub use diagnostics::{Problems, SkippedChecksNote, should_stop_checking};
 pub use findings::Findings;
 pub use position::Position;
 pub use problem::{Problem, closest_name};

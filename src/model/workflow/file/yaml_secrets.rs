@@ -22,9 +22,16 @@ pub(super) fn find_yaml_secrets(text: &str) -> Vec<Range<usize>> {
         .collect();
 
     let mut secrets = Vec::new();
-    for (index, key) in keys.iter().enumerate() {
-        if is_secret_name(key.name) || is_value_of_secret_variable(&keys, index) {
-            secrets.extend(key.find_secret_values());
+    for item in keys.chunk_by(are_in_one_item) {
+        // As in a container's `env`. Both `name` and `value` may be misspelt or repeated.
+        let is_secret_variable = item.iter().any(Key::names_secret);
+        for key in item {
+            if is_secret_name(key.name) || (is_secret_variable && key.resembles("value")) {
+                secrets.extend(key.find_secret_values());
+            }
+            if is_secret_variable && key.names_secret() {
+                secrets.extend(key.find_next_line_without_key());
+            }
         }
     }
     for word in words {
@@ -81,12 +88,9 @@ fn find_secret_next_item(text: &str, flag: &Range<usize>) -> Option<Range<usize>
     Some(item_start + secret.start..item_start + secret.end)
 }
 
-/// Whether a key is the `value` next to the `name` of a secret, as in a container's `env`. Both may be misspelt.
-fn is_value_of_secret_variable(keys: &[Key<'_>], index: usize) -> bool {
-    let previous = index.checked_sub(1).map(|index| &keys[index]);
-    let next = keys.get(index + 1).filter(|next| !next.begins_item);
-    let mut neighbours = previous.into_iter().chain(next);
-    keys[index].resembles("value") && neighbours.any(Key::names_secret)
+/// The `value` of a secret may have a dash by mistake.
+fn are_in_one_item(key: &Key<'_>, next: &Key<'_>) -> bool {
+    !next.begins_item || (next.resembles("value") && key.names_secret())
 }
 
 /// The key of a map, in either style.
@@ -147,6 +151,23 @@ impl<'a> Key<'a> {
         };
         values.retain(|value| may_be_secret(&self.text[value.clone()]));
         values
+    }
+
+    /// The line after its value, if that has no key: the writer may have forgotten `value:`.
+    fn find_next_line_without_key(&self) -> Option<Range<usize>> {
+        let from_value = self.text[self.value_start..].trim_start();
+        let (_value, rest) = from_value.split_once('\n')?;
+
+        let mut line_start = self.text.len() - rest.len();
+        for line in rest.split_inclusive('\n') {
+            if without_comment(line.trim_start()).contains(char::is_alphanumeric) {
+                let scalar = find_scalar(line, line_start);
+                let is_secret = !begins_with_key(line) && may_be_secret(&self.text[scalar.clone()]);
+                return is_secret.then_some(scalar);
+            }
+            line_start += line.len();
+        }
+        None
     }
 
     fn find_value_in_braces(&self) -> Option<Range<usize>> {

@@ -71,6 +71,9 @@ const JOIN_FIELDS: [&str; 3] = [
     "/controlPlane/localAPIEndpoint/bindPort",
 ];
 
+/// Cluster API sets these itself. In a configuration file, they only identify the user's own cluster, so they are dropped.
+pub(super) const IDENTITY_FIELDS: [&str; 2] = ["clusterName", "bootstrapTokens"];
+
 const TIMEOUTS: [&str; 6] = [
     "/timeouts/controlPlaneComponentHealthCheck",
     "/timeouts/discovery",
@@ -257,6 +260,9 @@ impl<'a> Section<'a> {
         let kind = document["kind"].as_str().unwrap_or_default().to_owned();
         remove_value(&mut document, "/kind");
         remove_value(&mut document, "/apiVersion");
+        for field in IDENTITY_FIELDS {
+            remove_value(&mut document, &format!("/{field}"));
+        }
         Self {
             kind,
             remaining: document,
@@ -336,14 +342,14 @@ fn is_empty(value: &Value) -> bool {
     *value == json!({}) || *value == json!([]) || *value == ""
 }
 
-/// The names of all values in a map that are not empty, at any depth, such as `dns.disabled`.
+/// The names of all values in a map at any depth, such as `dns.disabled`. An empty value and `false` are kubeadm's defaults.
 fn names_of_settings(map: &Value) -> Vec<String> {
     let mut names = Vec::new();
     for (key, value) in map.as_object().into_iter().flatten() {
         if value.is_object() {
             let inner_names = names_of_settings(value);
             names.extend(inner_names.iter().map(|inner| format!("{key}.{inner}")));
-        } else if !is_empty(value) {
+        } else if !is_empty(value) && *value != false {
             names.push(key.clone());
         }
     }
@@ -378,7 +384,7 @@ kubeadm: |
   kind: ClusterConfiguration
   caCertificateValidityPeriod: 480h
   certificateValidityPeriod: 48h
-  dns: {imageTag: v1.12.0}
+  dns: {imageTag: v1.12.0, disabled: false}
   networking: {dnsDomain: corp.local}
   scheduler: {extraArgs: {v: '4'}, extraVolumes: []}
   ---

@@ -2,7 +2,7 @@
 
 use semver::Version;
 
-use super::kubeadm_settings::{UnsupportedSetting, translate};
+use super::kubeadm_settings::{IDENTITY_FIELDS, UnsupportedSetting, translate};
 use crate::step::kubernetes_minor;
 use joinder_cluster::kubeadm::config::ClusterSettings;
 use joinder_cluster::kubeadm::overrides::KubeadmOverrides;
@@ -43,6 +43,8 @@ pub(super) fn check_kubeadm_settings(
         }
     }
 
+    refuse_identity_in_workflow(topology, step, findings);
+
     let result = translate(
         &planned_settings(topology),
         &topology.spec.nodes,
@@ -52,6 +54,26 @@ pub(super) fn check_kubeadm_settings(
         // Other checks have reported the documents that cannot be read.
         if !matches!(problem, UnsupportedSetting::Documents(_)) {
             findings.report(step, problem.to_string());
+        }
+    }
+}
+
+/// A workflow's own documents are written for the test, so what they set must not be dropped.
+fn refuse_identity_in_workflow(topology: &Topology, step: &KeyPath, findings: &mut Findings<'_>) {
+    let cluster = KeyPath::default().key("cluster");
+    let mut owners = vec![cluster.clone()];
+    owners.extend((0..topology.spec.nodes.len()).map(|index| cluster.key("nodes").index(index)));
+
+    for owner in owners {
+        for document in findings.parse_embedded_yaml(&owner.key("kubeadm")) {
+            for field in IDENTITY_FIELDS {
+                if document.get(field).is_some() {
+                    findings.report(
+                        step,
+                        format!("Cluster API sets `{field}` itself; remove it"),
+                    );
+                }
+            }
         }
     }
 }
