@@ -1,12 +1,14 @@
 //! The administrator's kubeconfig, next to a run's artifacts. It is removed with the cluster.
 //!
 //! It is the only file with credentials that joinder writes without being asked. All objects of the cluster have its path as a label,
-//! so that any later removal finds it. Its first line names the run, so that no other file is removed.
+//! so that any later removal finds it. The file names its run, so that no other file is removed: in its first line, and in an
+//! extension, because `kubectl config` drops comments.
 
 use std::fs;
-use std::io::{self, BufRead, BufReader, Read};
+use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 
+use serde_json::Value;
 use thiserror::Error;
 
 use super::node::{NodeError, path};
@@ -19,7 +21,8 @@ use joinder_system::file::write_atomic;
 /// The first line of a kubeconfig has the ID of its run between these.
 const MARKER_START: &str = "# written by joinder, run ";
 const MARKER_END: &str = "; removed with the cluster";
-const MAX_MARKER_BYTES: u64 = 256;
+/// A kubeconfig with a few clusters is much smaller.
+const MAX_INSPECTED_BYTES: u64 = 1 << 20;
 
 /// Why the kubeconfig could not be written.
 #[derive(Debug, Error)]
@@ -73,11 +76,11 @@ impl Cluster {
         format!("https://127.0.0.1:{}", self.host_port)
     }
 
-    /// Writes a kubeconfig for use on the host to `file`, readable only by its owner. Its first line names the run, so that the removal
+    /// Writes a kubeconfig for use on the host to `file`, readable only by its owner. It names the run, so that the removal
     /// of the cluster can recognize the file.
     pub async fn write_kubeconfig(&self, run_id: &str, file: &Path) -> Result<(), KubeconfigError> {
         let kubeconfig = self.kubeconfig(ServerAddress::OnHostWithServerName).await?;
-        let text = format!("{}\n{kubeconfig}", marker_line(run_id));
+        let text = add_marks(&kubeconfig, run_id);
 
         write_atomic(file, text.as_bytes(), 0o600).map_err(|source| KubeconfigError::Write {
             path: file.to_owned(),
@@ -121,6 +124,19 @@ fn marker_line(run: &str) -> String {
     format!("{MARKER_START}{run}{MARKER_END}")
 }
 
+/// Names the run in the first line and in an extension. `kubeconfig` is laid out as kubeadm and kubectl write it.
+fn add_marks(kubeconfig: &str, run: &str) -> String {
+    const LIST_START: &str = "\nextensions:\n";
+
+    let mut text = format!("{}\n{}\n", marker_line(run), kubeconfig.trim_end());
+    if !text.contains(LIST_START) {
+        text.push_str("extensions:\n");
+    }
+    let name = KubeconfigFile::OWNER_EXTENSION;
+    let entry = format!("- name: {name}\n  extension:\n    run: \"{run}\"\n");
+    text.replacen(LIST_START, &format!("{LIST_START}{entry}"), 1)
+}
+
 /// A kubeconfig that is removed with its cluster.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct KubeconfigFile {
@@ -129,6 +145,9 @@ pub struct KubeconfigFile {
 }
 
 impl KubeconfigFile {
+    /// The name of the extension that marks a kubeconfig, or an entry of one, as joinder's. kubectl keeps extensions.
+    pub const OWNER_EXTENSION: &str = "joinder";
+
     pub(super) fn from_labels(labels: &Labels) -> Option<Self> {
         Some(Self {
             path: labels.get(KUBECONFIG)?.into(),
@@ -180,7 +199,7 @@ impl KubeconfigFile {
     }
 }
 
-/// The run that a kubeconfig's first line names; `None` if the file is missing, or lacks that line.
+/// The run that a kubeconfig names; `None` if the file is missing, or has neither mark.
 fn read_run_id(path: &Path) -> io::Result<Option<String>> {
     match fs::metadata(path) {
         Ok(metadata) if metadata.is_file() => {}
@@ -188,15 +207,28 @@ fn read_run_id(path: &Path) -> io::Result<Option<String>> {
         _ => return Ok(None),
     }
 
-    let head = BufReader::new(fs::File::open(path)?.take(MAX_MARKER_BYTES));
-    let first_line = head.lines().next().and_then(Result::ok).unwrap_or_default();
-    let run = first_line
-        .strip_prefix(MARKER_START)
-        .and_then(|rest| rest.strip_suffix(MARKER_END));
+    let mut bytes = Vec::new();
+    let file = fs::File::open(path)?;
+    file.take(MAX_INSPECTED_BYTES).read_to_end(&mut bytes)?;
+    let text = String::from_utf8_lossy(&bytes);
+
+    let run = run_in_first_line(&text).or_else(|| run_in_extension(&text));
     // The ID becomes the name of a folder.
-    Ok(run
-        .filter(|run| !run.contains(['/', '.']))
-        .map(str::to_owned))
+    Ok(run.filter(|run| !run.contains(['/', '.'])))
+}
+
+/// The files of joinder 0.7.0 have only this mark.
+fn run_in_first_line(kubeconfig: &str) -> Option<String> {
+    let first_line = kubeconfig.lines().next()?;
+    let rest = first_line.strip_prefix(MARKER_START)?;
+    rest.strip_suffix(MARKER_END).map(str::to_owned)
+}
+
+fn run_in_extension(kubeconfig: &str) -> Option<String> {
+    let config: Value = serde_saphyr::from_str(kubeconfig).ok()?;
+    let mut extensions = config["extensions"].as_array()?.iter();
+    let own = extensions.find(|entry| entry["name"] == KubeconfigFile::OWNER_EXTENSION)?;
+    own["extension"]["run"].as_str().map(str::to_owned)
 }
 
 fn is_missing(error: &io::Error) -> bool {
@@ -209,6 +241,25 @@ fn is_missing(error: &io::Error) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_file_is_recognized_after_kubectl_has_dropped_its_comments() {
+        let dir = tempfile::tempdir().expect("a folder");
+        let path = dir.path().join("kubeconfig");
+
+        for kubeconfig in [
+            "server: https://10.213.0.2:6443",
+            "apiVersion: v1\nextensions:\n- extension:\n    run: other\n  name: other\nkind: Config\n",
+        ] {
+            let marked = add_marks(kubeconfig, "123e4");
+            let (_comment, rest) = marked.split_once('\n').expect("several lines");
+
+            for (text, run) in [(rest, Some("123e4")), (kubeconfig, None)] {
+                fs::write(&path, text).expect("written");
+                assert_eq!(read_run_id(&path).expect("read").as_deref(), run, "{text}");
+            }
+        }
+    }
 
     #[test]
     fn only_the_file_that_the_run_wrote_is_removed() {

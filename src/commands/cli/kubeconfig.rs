@@ -15,7 +15,7 @@ use serde_json::{Value, json};
 
 use super::connect::{attach_cluster, connect_runtime};
 use super::{EnvironmentError, InvokedAs, stderr};
-use joinder_cluster::ServerAddress;
+use joinder_cluster::{KubeconfigFile, ServerAddress};
 use joinder_system::file::{check_replaceable, write_atomic};
 use joinder_system::wait::{Attempt, WaitOptions, wait};
 use joinder_system::{env, input};
@@ -29,9 +29,6 @@ const LOCK_INTERVAL: Duration = Duration::from_millis(100);
 
 /// A kubeconfig has credentials, so only its owner may read it.
 const FILE_MODE: u32 = 0o600;
-
-/// The name of the extension that marks a cluster entry as joinder's. kubectl keeps extensions.
-const OWNER_EXTENSION: &str = "joinder";
 
 /// A list of named entries in a kubeconfig, as in `clusters: [{name: NAME, cluster: BODY}]`.
 struct EntryList {
@@ -127,7 +124,8 @@ fn find_owner(config: &Value, name: &str) -> Owner {
 
     let cluster = find_body(config, &CLUSTERS, name).unwrap_or(&Value::Null);
     let mut extensions = cluster["extensions"].as_array().into_iter().flatten();
-    let is_marked = extensions.any(|extension| extension["name"] == OWNER_EXTENSION);
+    let is_marked =
+        extensions.any(|extension| extension["name"] == KubeconfigFile::OWNER_EXTENSION);
     // The entries of clusters from joinder 0.7.0 have no mark.
     let server = cluster["server"].as_str().unwrap_or_default();
     let is_local_joinder = name.starts_with("joinder-") && server.starts_with("https://127.0.0.1:");
@@ -318,7 +316,7 @@ fn merge(mut config: Value, admin_config: &Value, name: &str) -> anyhow::Result<
     }
 
     cluster["extensions"] =
-        json!([{"name": OWNER_EXTENSION, "extension": {"provider": "joinder"}}]);
+        json!([{"name": KubeconfigFile::OWNER_EXTENSION, "extension": {"provider": "joinder"}}]);
     put_entry(&mut config, &CLUSTERS, name, &cluster)?;
 
     let user = body_of_only_entry(admin_config, &USERS)?;
