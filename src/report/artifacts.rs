@@ -50,6 +50,8 @@ pub struct ArtifactsWriter {
 struct Ledger {
     path: PathBuf,
     writer: LedgerWriter,
+    /// The last round waits for the files of the whole run, because it does not pass without them.
+    is_last_round_pending: bool,
 }
 
 impl ArtifactsWriter {
@@ -98,12 +100,22 @@ impl ArtifactsWriter {
     /// From now on, also appends each round to this ledger.
     pub fn open_ledger(&mut self, path: &Path, part: Option<RunPart>) -> io::Result<()> {
         let mut writer = LedgerWriter::open(path).map_err(|error| with_path(&error, path))?;
+        // A part has its own count of rounds.
+        writer.requires_all_rounds = part.is_none();
         writer.part = part;
         self.ledger = Some(Ledger {
             path: path.to_owned(),
             writer,
+            is_last_round_pending: false,
         });
         Ok(())
+    }
+
+    /// Tells the open ledger that the user has asked for no particular number of rounds, so that none can be missing.
+    pub fn allow_any_number_of_rounds(&mut self) {
+        if let Some(ledger) = &mut self.ledger {
+            ledger.writer.requires_all_rounds = false;
+        }
     }
 
     /// The pages, the trace and the JUnit file that joinder has written into `dir` itself.
@@ -152,32 +164,55 @@ impl ArtifactsWriter {
             }
         }
         // Finish the file of events even if an earlier write has failed, but report the earlier error first.
-        let event_log_result = self.record.finish();
-
-        if let Some(error) = self.first_error.take() {
-            return Err(error);
+        if let Err(error) = self.record.finish() {
+            self.first_error.get_or_insert(error.into());
         }
-        event_log_result?;
-        Ok(self.dir.clone())
+
+        let is_round_pending = self
+            .ledger
+            .as_ref()
+            .is_some_and(|ledger| ledger.is_last_round_pending);
+        if is_round_pending && let Some(case) = run.finished_cases.last() {
+            self.append_round(run, case);
+        }
+
+        match self.first_error.take() {
+            Some(error) => Err(error),
+            None => Ok(self.dir.clone()),
+        }
     }
 
     /// Writes the page, trace and JUnit file of a case. If the run has a ledger (a file that counts results over many
-    /// runs), the case is also appended to that.
+    /// runs), the case is then appended to that.
     fn write_ended_case(&mut self, entry: &EventRecord, run: &RunState, case: &Case) {
-        if let Some(ledger) = &mut self.ledger {
-            let account = account_of(case).or_else(|| account_of_known_failure(case));
-            if let Err(error) = ledger.writer.append(run, case, account) {
-                let path = ledger.path.clone();
-                self.remember_error(path, error);
+        // A case that runs in parallel with others is later merged into the whole run, which then writes its files.
+        if !self.will_be_merged {
+            for file in render_case_files(run, case, entry.time, None) {
+                self.write_file(file);
             }
         }
 
-        // A case that runs in parallel with others is later merged into the whole run, which then writes its files.
-        if self.will_be_merged {
-            return;
+        let is_last = self.will_be_merged || case.index == case.case_count;
+        if !is_last {
+            self.append_round(run, case);
+        } else if let Some(ledger) = &mut self.ledger {
+            ledger.is_last_round_pending = true;
         }
-        for file in render_case_files(run, case, entry.time, None) {
-            self.write_file(file);
+    }
+
+    fn append_round(&mut self, run: &RunState, case: &Case) {
+        let Some(ledger) = &mut self.ledger else {
+            return;
+        };
+        let account = account_of(case).or_else(|| account_of_known_failure(case));
+        let earlier_error = self.first_error.as_ref().map(ToString::to_string);
+
+        if let Err(error) = ledger
+            .writer
+            .append(run, case, account, earlier_error.as_deref())
+        {
+            let path = ledger.path.clone();
+            self.remember_error(path, error);
         }
     }
 

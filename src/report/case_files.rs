@@ -4,6 +4,7 @@
 //! less often.
 
 use std::io::{self, Read};
+use std::iter::successors;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -25,26 +26,31 @@ const SIGNATURES: [(&str, &str); 4] = [
 ];
 const PAGE_SIGNATURE: &str = "– joinder</title>";
 const MAX_SIGNATURE_OFFSET: u64 = 16 << 10;
+/// How many names of one report are searched for files of an earlier run.
+const MAX_LISTED_NAMES: usize = 8;
 
 /// Where a report goes: to `path`, unless a user or a task has put a file there. Then `report.html` becomes
-/// `report.joinder.html`.
-pub(super) fn avoid_foreign_file(path: PathBuf) -> PathBuf {
-    if path.symlink_metadata().is_err() || is_own_report(&path) {
-        path
-    } else {
-        alternative_path(&path)
+/// `report.joinder.html`, or else `report.joinder.joinder.html`, and so on.
+pub(super) fn avoid_foreign_file(mut path: PathBuf) -> PathBuf {
+    let Some((_name, signature)) = SIGNATURES.iter().find(|(name, _)| path.ends_with(name)) else {
+        return path;
+    };
+    while path.symlink_metadata().is_ok() && !has_signature(&path, signature) {
+        path = alternative_path(&path);
     }
+    path
 }
 
 /// The reports that joinder has written into `dir` itself.
 pub(super) fn list_reports(dir: &Path) -> Vec<PathBuf> {
     let mut reports = Vec::new();
-    for (name, _signature) in SIGNATURES {
-        let path = dir.join(name);
-        reports.extend(Some(alternative_path(&path)).filter(|other| other.is_file()));
-        if is_own_report(&path) {
-            reports.push(path);
-        }
+    for (name, signature) in SIGNATURES {
+        let paths = successors(Some(dir.join(name)), |path| Some(alternative_path(path)));
+        reports.extend(
+            paths
+                .take(MAX_LISTED_NAMES)
+                .filter(|path| has_signature(path, signature)),
+        );
     }
     reports
 }
@@ -54,15 +60,12 @@ fn alternative_path(path: &Path) -> PathBuf {
     path.with_extension(format!("joinder.{}", extension.display()))
 }
 
-fn is_own_report(path: &Path) -> bool {
+fn has_signature(path: &Path, signature: &str) -> bool {
     let mut head = Vec::new();
     let is_readable = open_regular(path)
         .and_then(|file| file.take(MAX_SIGNATURE_OFFSET).read_to_end(&mut head))
         .is_ok();
-    let head = String::from_utf8_lossy(&head);
-
-    let mut kinds = SIGNATURES.iter();
-    is_readable && kinds.any(|(name, signature)| path.ends_with(name) && head.contains(signature))
+    is_readable && String::from_utf8_lossy(&head).contains(signature)
 }
 
 pub(super) struct ReportFile {

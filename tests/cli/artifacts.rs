@@ -78,6 +78,51 @@ fn an_earlier_run_moves_into_a_subdirectory_and_other_files_stay() {
 }
 
 #[test]
+fn only_the_directories_of_its_cases_and_both_copies_of_its_record_move_with_a_run() {
+    let dir = project_with_script("true");
+    let out = dir.path().join("out");
+    joinder_with_variable(&dir, "run a.yaml --repeat 10");
+    fs::create_dir(out.join("2027-01-05")).expect("created");
+    let junit = read(out.join("01-a_round_1/junit_runner.xml"));
+    write(&dir, "out/10-mine/junit_runner.xml", &junit);
+    let gzip = Command::new("gzip")
+        .args(["--keep", "events.jsonl"])
+        .current_dir(&out)
+        .status();
+    assert!(gzip.expect("gzip starts").success());
+
+    assert_exit_code(&joinder_with_variable(&dir, "run a.yaml"), 0);
+
+    assert!(out.join("2027-01-05").exists() && out.join("10-mine").exists());
+    for name in ["10-a_round_10", "events.jsonl.gz"] {
+        assert!(runs_in(&out)[0].join(name).exists(), "{name}");
+    }
+}
+
+#[test]
+fn the_other_name_of_a_page_gives_way_too() {
+    let dir = project_with_script("true");
+    write(&dir, "out/report.html", "mine");
+    write(&dir, "out/report.joinder.html", "mine");
+    let out = dir.path().join("out");
+
+    for _ in 0..2 {
+        assert_exit_code(&joinder_with_variable(&dir, "run a.yaml"), 0);
+
+        assert_eq!(read(out.join("report.joinder.html")), "mine");
+        assert_contains(
+            &read(out.join("report.joinder.joinder.html")),
+            "<!doctype html>",
+        );
+    }
+    assert!(
+        runs_in(&out)[0]
+            .join("report.joinder.joinder.html")
+            .exists()
+    );
+}
+
+#[test]
 fn the_results_of_kinder_itself_are_an_earlier_run() {
     let dir = project_with_script("true");
     write(&dir, "out/junit_runner.xml", "of kinder");
@@ -154,9 +199,9 @@ fn a_command_that_needs_the_name_of_a_foreign_file_is_refused() {
     }
 }
 
-/// No file can grow beyond 256 KiB, which to its writer is like a full disk.
-fn joinder_with_little_space(dir: &TempDir, command_line: &str) -> Output {
-    let script = format!(r#"trap "" XFSZ; ulimit -f 256; exec "$0" {command_line}"#);
+/// No file can grow beyond `max_kib`, which to its writer is like a full disk.
+fn joinder_with_little_space(dir: &TempDir, max_kib: u32, command_line: &str) -> Output {
+    let script = format!(r#"trap "" XFSZ; ulimit -f {max_kib}; exec "$0" {command_line}"#);
     Command::new("bash")
         .args(["-c", &script, env!("CARGO_BIN_EXE_joinder")])
         .current_dir(dir)
@@ -171,7 +216,7 @@ fn a_full_disk_stops_the_run_but_not_its_cleanup() {
         {cmd: touch, args: [went-on]}, {cmd: touch, args: [cleaned], force: true}]}";
     write(&dir, "w.yaml", workflow);
 
-    let output = joinder_with_little_space(&dir, "run w.yaml --artifacts out -o json");
+    let output = joinder_with_little_space(&dir, 256, "run w.yaml --artifacts out -o json");
 
     assert_exit_code(&output, 4);
     assert!(!dir.path().join("went-on").exists() && dir.path().join("cleaned").exists());
@@ -189,8 +234,11 @@ fn a_ledger_that_cannot_grow_is_named_and_nothing_passes() {
         &read(dir.path().join("ledger")).repeat(2000),
     );
 
-    let output =
-        joinder_with_little_space(&dir, "run a.yaml --artifacts out --ledger ledger -o json");
+    let output = joinder_with_little_space(
+        &dir,
+        256,
+        "run a.yaml --artifacts out --ledger ledger -o json",
+    );
 
     assert_exit_code(&output, 4);
     assert_contains(
@@ -199,4 +247,23 @@ fn a_ledger_that_cannot_grow_is_named_and_nothing_passes() {
     );
     assert!(!stderr_of(&output).contains("rounds are appended"));
     assert_eq!(json_of(&output)["cases"][0]["result"], "inconclusive");
+}
+
+#[test]
+fn a_round_without_its_artifacts_is_not_passed_in_the_ledger() {
+    for (script, max_kib, rounds) in [
+        ("true", 12, 1),
+        ("true", 12, 2),
+        // This is only noticed when the run ends.
+        ("rm out/events.jsonl", 256, 1),
+    ] {
+        let dir = project_with_script(script);
+        let command_line = format!("run a.yaml --repeat {rounds} --artifacts out");
+
+        assert_exit_code(&joinder_with_little_space(&dir, max_kib, &command_line), 4);
+
+        let report = joinder_in(&dir, "report --rounds out/rounds.jsonl");
+        assert_exit_code(&report, 102);
+        assert_contains(&stdout_of(&report), "| 0 | 0 |");
+    }
 }

@@ -111,3 +111,29 @@ fn flags_after_a_masked_variable_are_kept() {
         assert!(record.contains(r#""patience":3"#) && !record.contains("Zq17"));
     }
 }
+
+#[test]
+fn a_recorded_online_overrides_the_environment() {
+    let dir = project_with_record("--online");
+
+    let output = command(&["run", "--rerun-failed", "out", "--dry-run"])
+        .env("JOINDER_OFFLINE", "1")
+        .current_dir(&dir)
+        .output()
+        .expect("joinder starts");
+
+    assert_exit_code(&output, 0);
+    assert_contains(&stderr_of(&output), "of that run: --online\n");
+}
+
+#[test]
+fn a_rerun_in_another_directory_says_where_to_run_it() {
+    let dir = project_with_record("");
+
+    let output = joinder_in(dir.path().join("out"), "run --rerun-failed . --dry-run");
+
+    assert_contains(
+        &stderr_of(&output),
+        "w.yaml is not a file; run this command in the working directory of that run",
+    );
+}

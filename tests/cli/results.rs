@@ -62,6 +62,68 @@ fn a_merge_of_runs_notices_a_missing_part_and_missing_rounds() {
 }
 
 #[test]
+fn an_interrupted_run_lacks_rounds_until_it_is_repeated() {
+    for (signal, flags, code) in [
+        ("TERM", "--repeat 4", 102),
+        ("KILL", "--repeat 4", 102),
+        ("TERM", "--repeat 4 --until-fail", 102),
+        ("TERM", "--until-fail", 0),
+    ] {
+        let dir = project_with_script(&format!(
+            "mkdir 1 || mkdir 2 || ! mkdir 3 || (sleep 1; kill -{signal} $PPID; sleep 5)"
+        ));
+        joinder_in(&dir, &format!("run a.yaml {flags} --ledger ledger"));
+
+        let report = joinder_in(&dir, "report --rounds ledger");
+
+        assert_exit_code(&report, code);
+        let has_gap = stderr_of(&report).contains("has only 2 of its 4 rounds");
+        assert_eq!(has_gap, code == 102, "{flags}: {report:?}");
+
+        joinder_in(&dir, "run a.yaml --repeat 5 --ledger ledger");
+        assert_exit_code(&joinder_in(&dir, "report --rounds ledger"), 0);
+    }
+}
+
+#[test]
+fn a_run_that_until_fail_has_ended_lacks_no_rounds() {
+    let dir = project_with_script("mkdir first");
+    joinder_in(
+        &dir,
+        "run a.yaml b.yaml --repeat 3 --until-fail --ledger ledger",
+    );
+
+    let report = joinder_in(&dir, "report --rounds ledger");
+
+    assert_exit_code(&report, 100);
+    assert_eq!(stderr_of(&report), "");
+}
+
+#[test]
+fn an_upgrade_image_is_refused_unless_a_case_uses_it() {
+    let dir = tempfile::tempdir().expect("a directory");
+
+    for (workflows, code) in [
+        ("join/first", 2),
+        ("join/first lifecycle/upgrade", 0),
+        // `qualify` passes the flag to these.
+        ("lifecycle/upgrade", 0),
+        ("lifecycle/unusual --var to=v1.37.3", 0),
+        ("lifecycle/bare --var to=v1.37.3", 0),
+        ("join/newer-nodes --var to=v1.37.3", 0),
+    ] {
+        let output = joinder_in(
+            &dir,
+            &format!("run {workflows} --upgrade-image mine:1 --dry-run"),
+        );
+
+        assert_exit_code(&output, code);
+        let is_refused = stderr_of(&output).contains("no selected case would use --upgrade-image");
+        assert_eq!(is_refused, code == 2, "{workflows}");
+    }
+}
+
+#[test]
 fn a_merge_of_runs_exits_as_one_run_of_its_rounds_would() {
     let dir = project_with_script("true");
     joinder_in(&dir, "run a.yaml --ledger passed");

@@ -6,6 +6,7 @@ use super::args::RunArgs;
 use super::{UsageError, stderr};
 use crate::runner::{ClusterOptions, is_kinder_workflow};
 use joinder_tasks::plan::{Plan, Step};
+use joinder_tasks::step::ImageNeed;
 
 /// A run without these only takes longer.
 const SHORTCUT_FLAGS: [&str; 2] = ["--fast", "--fast-upgrades"];
@@ -40,7 +41,18 @@ impl UsedOptions {
             }
             "--image has its own version"
         };
+        if !uses_upgrade_image(plan) {
+            options.upgrade_image = None;
+        }
         Self { options, reason }
+    }
+
+    fn explain_ignored_flag(&self, name: &str) -> &'static str {
+        if name == "--upgrade-image" {
+            "it has no step that upgrades to a release, and no node with another version"
+        } else {
+            self.reason
+        }
     }
 
     fn has_flag(&self, name: &str) -> bool {
@@ -74,6 +86,20 @@ fn installs_release(plan: &Plan) -> bool {
         .any(|task| matches!(&task.step, Step::Upgrade(upgrade) if upgrade.installs_release()))
 }
 
+/// That image serves upgrades, also those of Cluster API, and nodes that start with another version than their cluster.
+fn uses_upgrade_image(plan: &Plan) -> bool {
+    let mut image_needs = plan
+        .tasks
+        .iter()
+        .flat_map(|task| task.step.image_needs(&plan.topology));
+    image_needs.any(|need| matches!(need, ImageNeed::Upgrade(_)))
+        || plan
+            .topology
+            .nodes
+            .iter()
+            .any(|node| node.version.is_some())
+}
+
 /// Refuses a flag of the command line, `given`, that all `plans` ignore, because their pass would say nothing about it.
 /// `options` also has the flags that a rerun takes from its record.
 pub(super) fn check_flags_have_effect(
@@ -85,13 +111,17 @@ pub(super) fn check_flags_have_effect(
         return Ok(());
     };
 
-    for name in given_flags(given).filter(|name| !SHORTCUT_FLAGS.contains(name)) {
+    // A recorded `--online` overrides `JOINDER_OFFLINE`, which `given` shows as `--offline`.
+    let given_names: Vec<&str> = given_flags(given).collect();
+    let effective_flags = given_flags(options).filter(|name| given_names.contains(name));
+
+    for name in effective_flags.filter(|name| !SHORTCUT_FLAGS.contains(name)) {
         let uses_flag = |plan: &&Plan| UsedOptions::of(plan, options).has_flag(name);
         if !plans.iter().any(uses_flag) {
             return Err(UsageError(format!(
                 "no selected case would use {name}; leave it out, or run another workflow\nhint: it changes nothing in {}: {}",
                 first_plan.file,
-                UsedOptions::of(first_plan, options).reason
+                UsedOptions::of(first_plan, options).explain_ignored_flag(name)
             )));
         }
     }
@@ -112,7 +142,8 @@ pub(super) fn warn_of_flags_without_effect(args: &RunArgs, plans: &[&Plan]) {
 
         let used = UsedOptions::of(plan, &options);
         for name in given_flags(&options).filter(|name| !used.has_flag(name)) {
-            stderr::warn(format!("{name} changes nothing in {file}: {}", used.reason));
+            let reason = used.explain_ignored_flag(name);
+            stderr::warn(format!("{name} changes nothing in {file}: {reason}"));
         }
         if is_kinder_workflow(plan) && args.placement.asks_for_jobs() {
             stderr::warn(format!(

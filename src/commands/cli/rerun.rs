@@ -105,7 +105,10 @@ fn find_workflow_file<'a>(case: &'a FailedCase, dir: &Path) -> Result<&'a Path, 
 
     let path = Path::new(&case.file);
     if !path.is_file() && find_example(path).is_err() {
-        let reason = format!("{} is not a file", case.file);
+        let mut reason = format!("{} is not a file", case.file);
+        if path.is_relative() {
+            reason.push_str("; run this command in the working directory of that run");
+        }
         return Err(cannot_plan(case, dir, &reason));
     }
     Ok(path)

@@ -12,7 +12,7 @@ use super::explored_task::Subject;
 use super::images::ResolvedImages;
 use super::journal::{Entry, JOURNAL_FORMAT, Journal, other_baseline_name};
 use crate::pods::{IN_PROGRESS_FOLDER, Outbox};
-use crate::runner::check_names_are_free;
+use crate::runner::check_file_names_are_free;
 use joinder_system::append_log::{AppendLog, LogCursor};
 use joinder_system::file::{open_regular, write_atomic};
 use joinder_system::random;
@@ -308,7 +308,7 @@ fn check_for_foreign_files(folder: &Path) -> io::Result<()> {
     if has_journal {
         return Ok(());
     }
-    check_names_are_free(folder, &[JOURNAL_FILE, PAGE_FILE, IN_PROGRESS_FOLDER])
+    check_file_names_are_free(folder, &[JOURNAL_FILE, PAGE_FILE, IN_PROGRESS_FOLDER])
 }
 
 fn open_and_lock_journal(folder: &Path) -> Result<AppendLog, ExploreError> {

@@ -15,7 +15,7 @@ use super::kubeadm_result::KUBEADM_DIFF_FILE;
 use super::page::Page;
 use super::test_definition::Test;
 use crate::pods::IN_PROGRESS_FOLDER;
-use crate::runner::{ARTIFACTS_ROOT, check_names_are_free};
+use crate::runner::{ARTIFACTS_ROOT, check_file_names_are_free};
 use joinder_model::event::UsedImage;
 use joinder_system::file::write_atomic;
 use joinder_system::input;
@@ -76,13 +76,13 @@ impl ComparisonFolder {
         if page.is_ok_and(|text| Page::is_start_of_page(&text)) {
             return Ok(());
         }
-        check_names_are_free(&self.path, &[PAGE_FILE])?;
+        check_file_names_are_free(&self.path, &[PAGE_FILE])?;
 
         // A qualification that was killed may have a ledger, but no page yet.
         if self.ledger_path().exists() {
             return Ok(());
         }
-        check_names_are_free(&self.path, &[KUBEADM_DIFF_FILE, IN_PROGRESS_FOLDER])
+        check_file_names_are_free(&self.path, &[KUBEADM_DIFF_FILE, IN_PROGRESS_FOLDER])
     }
 
     /// Stores the comparison of kubeadm for later calls and for `--merge`. Returns the path of the file.

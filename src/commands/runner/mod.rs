@@ -82,7 +82,7 @@ pub(crate) use local_executor::LocalExecutor;
 pub(crate) use options::{FolderLayout, RoundOptions, RunOptions};
 pub(crate) use recording::{CaseStart, Recording};
 pub(crate) use run::{EndedRun, Run, RunError, RunSummary};
-pub(crate) use run_files::check_names_are_free;
+pub(crate) use run_files::check_file_names_are_free;
 pub(crate) use run_folder::{ARTIFACTS_ROOT, LATEST_LINK, RunFolder};
 pub(crate) use run_spec::assignments;
 pub(crate) use schedule::{ScheduledCase, SeededCase, TooManyRounds, renumber, schedule_rounds};

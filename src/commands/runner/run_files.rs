@@ -2,7 +2,7 @@
 //!
 //! Everything else stays where it is, including what the tasks have written into the folder: a later workflow may read it.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::io::{self, BufRead, Read};
 use std::path::{Path, PathBuf};
@@ -11,9 +11,10 @@ use super::schedule::ScheduledCase;
 use crate::pods::IN_PROGRESS_FOLDER;
 use joinder_cluster::KubeconfigFile;
 use joinder_model::event::{ClusterWatch, Event, EventRecord};
-use joinder_model::record::{EVENTS_FILE, events_file};
+use joinder_model::record::{EVENTS_FILE, events_file, read_events};
 use joinder_report::ArtifactsWriter;
 use joinder_system::input;
+use joinder_tasks::plan::Step;
 
 const JUNIT_FILE: &str = "junit_runner.xml";
 const KUBECONFIGS: [&str; 2] = ["kubeconfig", "management.kubeconfig"];
@@ -41,6 +42,10 @@ pub(super) fn make_room(dir: &Path, run_id: &str, schedule: &[ScheduledCase]) ->
             continue;
         }
         let path = dir.join(name);
+        // A case may have ended before it could write anything into its folder.
+        if starts_with_number(name) && list_names(&path).is_ok_and(|names| names.is_empty()) {
+            continue;
+        }
         match KubeconfigFile::recognize(&path) {
             Some(kubeconfig) => kubeconfigs.push(kubeconfig),
             None => return Err(foreign_file_error(&path)),
@@ -55,7 +60,7 @@ pub(super) fn make_room(dir: &Path, run_id: &str, schedule: &[ScheduledCase]) ->
 }
 
 /// Fails if `dir` has an entry with one of these names. For a folder that joinder has not used yet.
-pub(crate) fn check_names_are_free(dir: &Path, names: &[&str]) -> io::Result<()> {
+pub(crate) fn check_file_names_are_free(dir: &Path, names: &[&str]) -> io::Result<()> {
     let mut paths = names.iter().map(|name| dir.join(name));
     match paths.find(|path| path.symlink_metadata().is_ok()) {
         Some(path) => Err(foreign_file_error(&path)),
@@ -90,14 +95,23 @@ fn is_written_by(schedule: &[ScheduledCase], name: &str) -> bool {
     };
 
     let plan = &only_case.plan;
+    // Other steps may work on a cluster that exists already.
+    let has_nodes = !plan
+        .all_tasks()
+        .all(|task| matches!(task.step, Step::Cmd(_)));
     is_task_log(name)
-        || cluster_log_names(plan.language.version(), plan.watch.as_ref()).contains(&name)
+        || cluster_log_names(plan.language.version(), has_nodes, plan.watch.as_ref())
+            .contains(&name)
         || (plan.creates_nodes() && KUBECONFIGS.contains(&name))
 }
 
 /// Where a case may keep logs of its cluster.
-fn cluster_log_names(language: u32, watch: Option<&ClusterWatch>) -> &'static [&'static str] {
-    if language != KINDER_LANGUAGE {
+fn cluster_log_names(
+    language: u32,
+    has_nodes: bool,
+    watch: Option<&ClusterWatch>,
+) -> &'static [&'static str] {
+    if language != KINDER_LANGUAGE && (has_nodes || watch.is_some()) {
         &["nodes", "cluster-api", "kubeadm.log"]
     } else if watch.is_some_and(|watch| watch.is_enforced) {
         &["kubeadm.log"]
@@ -113,19 +127,49 @@ fn is_task_log(name: &str) -> bool {
 
 /// As in `01-parallel`, the folder of a case.
 fn starts_with_number(name: &str) -> bool {
-    let (number, _rest) = name.split_once('-').unwrap_or_default();
-    number.len() >= 2 && number.chars().all(|c| c.is_ascii_digit())
+    leading_number(name).is_some()
 }
 
-/// The record does not name all such folders, because it gets a case of `--jobs` only when that has ended.
-fn is_case_folder(dir: &Path, name: &str) -> bool {
-    let folder = dir.join(name);
-    if !starts_with_number(name) || events_file(&folder).exists() {
-        return false;
-    }
-    // On a full disk, a case may not get as far as its JUnit file.
-    list_names(&folder)
-        .is_ok_and(|names| names.contains(JUNIT_FILE) || names.iter().all(|name| is_task_log(name)))
+fn leading_number(name: &str) -> Option<usize> {
+    let (digits, _rest) = name.split_once('-')?;
+    let is_number = digits.len() >= 2 && digits.chars().all(|c| c.is_ascii_digit());
+    digits.parse().ok().filter(|_| is_number)
+}
+
+/// Those of the entries `names` of `dir` that are folders of the cases of the run that is recorded there.
+fn find_case_folders(dir: &Path, names: &BTreeSet<String>) -> BTreeSet<String> {
+    let mut recorded_folders = BTreeMap::new();
+    let mut total = None;
+    // The readable part of a damaged record still counts.
+    let _ = read_events(dir, |entry| {
+        if let Event::CaseStarted {
+            index,
+            case_count,
+            folder,
+            ..
+        } = &entry.event
+        {
+            recorded_folders.insert(*index, folder.clone());
+            total = Some(*case_count);
+        }
+    });
+
+    let is_case_folder = |name: &&String| {
+        let Some(number) = leading_number(name) else {
+            return false;
+        };
+        let folder = dir.join(name);
+        if events_file(&folder).exists() {
+            return false;
+        }
+        if let Some(recorded) = recorded_folders.get(&number) {
+            return recorded == *name;
+        }
+        // The record gets a case of `--jobs` only when that has ended, and none once the disk is full.
+        total.is_none_or(|total| number <= total)
+            && list_names(&folder).is_ok_and(|names| names.iter().any(|name| is_task_log(name)))
+    };
+    names.iter().filter(is_case_folder).cloned().collect()
 }
 
 /// What the last run in a folder has left there; nothing if there was none.
@@ -148,18 +192,19 @@ impl EarlierRun {
         }
 
         let pages = ArtifactsWriter::list_reports(dir);
-        let is_of_run = |name: &&String| {
+        let mut own_names = head
+            .as_ref()
+            .map(|head| head.list_implied(dir, names))
+            .unwrap_or_default();
+        for name in names {
             let path = dir.join(name);
-            let is_implied_by_record = head
-                .as_ref()
-                .is_some_and(|head| path == record || head.implies(dir, name));
-            *name == JUNIT_FILE
-                || is_task_log(name)
-                || pages.contains(&path)
-                || is_implied_by_record
-        };
+            let is_record = head.is_some() && path == record;
+            if is_record || name == JUNIT_FILE || is_task_log(name) || pages.contains(&path) {
+                own_names.insert(name.clone());
+            }
+        }
         Self {
-            names: names.iter().filter(is_of_run).cloned().collect(),
+            names: own_names,
             id: head.and_then(|head| head.run_id),
         }
     }
@@ -223,10 +268,11 @@ impl RecordHead {
                 Event::CaseStarted {
                     folder,
                     language,
+                    image,
                     plan,
                     ..
                 } => {
-                    let logs = cluster_log_names(language, plan.watch.as_ref());
+                    let logs = cluster_log_names(language, !image.is_empty(), plan.watch.as_ref());
                     head.logs_of_only_case = folder.is_empty().then_some(logs);
                     break;
                 }
@@ -236,15 +282,23 @@ impl RecordHead {
         Some(head)
     }
 
-    /// Whether the recorded run has written this entry of its folder `dir`.
-    fn implies(&self, dir: &Path, name: &str) -> bool {
-        if name == IN_PROGRESS_FOLDER {
-            return self.is_merged;
+    /// Those of the entries `names` of `dir` that only the record shows to be of its run.
+    fn list_implied(&self, dir: &Path, names: &BTreeSet<String>) -> BTreeSet<String> {
+        let mut implied = match self.logs_of_only_case {
+            Some(logs) => logs.iter().map(|&name| name.to_owned()).collect(),
+            None => find_case_folders(dir, names),
+        };
+        if self.is_merged {
+            implied.insert(IN_PROGRESS_FOLDER.to_owned());
         }
-        match self.logs_of_only_case {
-            Some(logs) => logs.contains(&name),
-            None => is_case_folder(dir, name),
+        // `gzip --keep` leaves both.
+        let compressed = format!("{EVENTS_FILE}.gz");
+        if Self::read(&dir.join(&compressed)).is_some_and(|copy| copy.run_id == self.run_id) {
+            implied.insert(compressed);
         }
+
+        implied.retain(|name| names.contains(name));
+        implied
     }
 }
 
@@ -299,5 +353,21 @@ mod tests {
 
         fs::create_dir(&nodes).expect("created");
         assert!(make_room_for("init: {}", dir.path()).is_err());
+    }
+
+    #[test]
+    fn a_workflow_without_nodes_leaves_a_folder_of_that_name_alone() {
+        let mut entries = RunFixture::failing().entries;
+        for entry in &mut entries {
+            if let Event::CaseStarted { image, .. } = &mut entry.event {
+                image.clear();
+            }
+        }
+        let dir = run_folder(&record_text(&entries));
+        fs::create_dir(dir.path().join("nodes")).expect("created");
+
+        make_room_for("cmd: 'true'", dir.path()).expect("accepted");
+
+        assert!(dir.path().join("nodes").exists() && !dir.path().join(EVENTS_FILE).exists());
     }
 }

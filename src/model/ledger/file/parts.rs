@@ -1,8 +1,8 @@
-//! Notices what is missing when the ledgers of `joinder run --part` are merged.
+//! Notices what is missing when ledgers are merged: parts of `joinder run --part`, and rounds of `--repeat`.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::round::{LedgerEntry, RunPart};
+use super::round::{LedgerEntry, RowKey, RunPart};
 use crate::ledger::statistics::RoundOutcome;
 
 /// One sentence for each split run that lacks a part, and for each part that lacks rounds.
@@ -20,6 +20,53 @@ pub(super) fn describe_missing_parts(rounds: &[LedgerEntry]) -> Vec<String> {
         .values()
         .flat_map(SplitRun::describe_gaps)
         .collect()
+}
+
+/// One sentence for each case of which no run has recorded as many rounds as one has planned. So an interrupted run is
+/// made up for by repeating it, as a part is.
+pub(super) fn describe_interrupted_runs(rounds: &[LedgerEntry]) -> Vec<String> {
+    // `--until-fail` ends a run at its first failure.
+    let failed_runs: BTreeSet<&str> = rounds
+        .iter()
+        .filter(|round| round.outcome == RoundOutcome::Failed)
+        .map(|round| round.run_id.as_str())
+        .collect();
+
+    let mut cases_of_runs: BTreeMap<(&str, String), Vec<&LedgerEntry>> = BTreeMap::new();
+    for round in rounds {
+        let key = (round.run_id.as_str(), round.workflow_with_variables());
+        cases_of_runs.entry(key).or_default().push(round);
+    }
+
+    let mut rows: BTreeMap<RowKey, RoundCounts> = BTreeMap::new();
+    for ((run_id, _case), own_rounds) in cases_of_runs {
+        for round in &own_rounds {
+            let counts = rows.entry(round.row_key()).or_default();
+            counts.recorded = counts.recorded.max(own_rounds.len());
+            if !failed_runs.contains(run_id) {
+                let planned = round.planned_rounds.unwrap_or_default() as usize;
+                counts.planned = counts.planned.max(planned);
+            }
+        }
+    }
+
+    let mut sentences = Vec::new();
+    for (row, RoundCounts { recorded, planned }) in rows {
+        if recorded < planned {
+            let case = row.name;
+            sentences.push(format!(
+                "{case} has only {recorded} of its {planned} rounds"
+            ));
+        }
+    }
+    sentences
+}
+
+/// The largest numbers among the runs of one case.
+#[derive(Default)]
+struct RoundCounts {
+    recorded: usize,
+    planned: usize,
 }
 
 /// One sentence for each case whose round numbers have gaps. That is the only sign of a missing part in lines that do

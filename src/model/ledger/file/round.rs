@@ -16,7 +16,7 @@ use crate::state::{Case, Measure, RunState};
 use crate::text::Account;
 use crate::text::style::shorten_middle;
 use joinder_system::owner::machine_name;
-use joinder_system::secret::MASK;
+use joinder_system::secret::{MASK, mask};
 use joinder_system::time_range::TimeRange;
 
 /// Increase it if an older joinder would misread a line. New keys alone do not need that.
@@ -69,6 +69,9 @@ pub struct LedgerEntry {
     )]
     pub has_fast_upgrades: bool,
     pub(super) round: u32,
+    /// How many rounds of its case the run has planned. Only if that is known and more than one, and there is no `part`.
+    #[serde(rename = "rounds", default, skip_serializing_if = "Option::is_none")]
+    pub(super) planned_rounds: Option<u32>,
     pub(super) seed: u64,
     pub outcome: RoundOutcome,
     pub reasons: Vec<Reason>,
@@ -184,6 +187,7 @@ impl LedgerEntry {
             case: describe_variables(case),
             index: index_if_values_are_masked(case),
             round: case.round,
+            planned_rounds: None,
             seed: case.seed,
 
             // What it ran with.
@@ -212,6 +216,15 @@ impl LedgerEntry {
             other_cluster_count: case.neighbours,
             part,
         })
+    }
+
+    /// A pass cannot be verified without its artifacts. A failure stays one.
+    pub(super) fn note_incomplete_artifacts(&mut self, case: &Case, error: &str) {
+        if self.outcome == RoundOutcome::Passed {
+            self.outcome = RoundOutcome::Inconclusive;
+            let check = CheckPath::from("artifacts");
+            self.reasons = vec![Reason::new(case, &check, &mask(error))];
+        }
     }
 
     /// The image that the cluster was created from.

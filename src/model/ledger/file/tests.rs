@@ -14,7 +14,7 @@ fn write_ledger(dir: &Path) -> PathBuf {
 
     let mut ledger = LedgerWriter::open(&path).expect("opened");
     for case in &run.finished_cases {
-        ledger.append(&run, case, None).expect("appended");
+        ledger.append(&run, case, None, None).expect("appended");
     }
     path
 }
@@ -224,7 +224,7 @@ fn a_round_that_was_stopped_is_not_recorded() {
 
     let mut ledger = LedgerWriter::open(&path).expect("opened");
     ledger
-        .append(&run, &run.finished_cases[0], None)
+        .append(&run, &run.finished_cases[0], None, None)
         .expect("nothing to do");
     assert_eq!(path.metadata().expect("it exists").len(), 0);
 }
@@ -255,7 +255,7 @@ fn a_line_that_cannot_be_used_costs_no_other() {
     let run = final_state(&RunFixture::passing());
     LedgerWriter::open(&path)
         .expect("opened")
-        .append(&run, &run.finished_cases[0], None)
+        .append(&run, &run.finished_cases[0], None, None)
         .expect("appended");
     let last = std::fs::read_to_string(&path)
         .expect("text")
@@ -277,7 +277,7 @@ fn a_round_is_read_as_it_was_written_whatever_its_texts() {
         std::fs::write(&path, "").expect("emptied");
         LedgerWriter::open(&path)
             .expect("opened")
-            .append(&run, &run.finished_cases[0], None)
+            .append(&run, &run.finished_cases[0], None, None)
             .expect("appended");
 
         let rounds = read_ledgers(std::slice::from_ref(&path)).expect("read");

@@ -22,6 +22,8 @@ pub struct LedgerWriter {
     known_lines: HashSet<String>,
     /// Is written into each line.
     pub part: Option<RunPart>,
+    /// Whether each line says how many rounds were planned, so that a merge notices if the run ends early.
+    pub requires_all_rounds: bool,
 }
 
 impl LedgerWriter {
@@ -52,6 +54,7 @@ impl LedgerWriter {
             log,
             known_lines: HashSet::new(),
             part: None,
+            requires_all_rounds: false,
         })
     }
 
@@ -73,17 +76,24 @@ impl LedgerWriter {
         Ok(())
     }
 
-    /// Appends a case that has ended, unless a signal stopped it.
+    /// Appends a case that has ended, unless a signal stopped it. With an `artifacts_error`, it does not count as passed.
     pub fn append(
         &mut self,
         run: &RunState,
         case: &Case,
         account: Option<Account>,
+        artifacts_error: Option<&str>,
     ) -> io::Result<()> {
         let Some(mut round) = LedgerEntry::from_case(run, case, self.part.clone()) else {
             return Ok(());
         };
         round.account = account.map(Box::new);
+        if self.requires_all_rounds && case.rounds > 1 {
+            round.planned_rounds = Some(case.rounds);
+        }
+        if let Some(error) = artifacts_error {
+            round.note_incomplete_artifacts(case, error);
+        }
         self.log.append(&serde_json::to_string(&round)?)
     }
 }
