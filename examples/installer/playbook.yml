@@ -37,6 +37,7 @@
   - name: Create a token
     ansible.builtin.command: kubeadm token create --print-join-command
     register: join_command
+    until: join_command is succeeded
     retries: 3
 
 - name: Join the other nodes
@@ -67,10 +68,15 @@
         members=$({{ etcdctl }} member list)
         id=$(echo "$members" | grep -F '//{{ ip }}:' | cut -d, -f1)
         [ -z "$id" ] || {{ etcdctl }} member remove "$id"
+      # etcd refuses that for 5 s after the member has connected.
+      register: removal
+      until: removal is succeeded
       retries: 5
     - *reset
     - name: Delete its Node object
       delegate_to: "{{ first }}"
       ansible.builtin.command: kubectl --kubeconfig /etc/kubernetes/admin.conf delete node {{ inventory_hostname }} --ignore-not-found
+      register: deletion
+      until: deletion is succeeded
       retries: 5
     - *join
