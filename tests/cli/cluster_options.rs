@@ -46,6 +46,20 @@ fn a_version_goes_to_the_variable_or_else_to_the_cluster() {
 }
 
 #[test]
+fn the_image_of_a_search_goes_to_the_nodes_if_its_upgrade_installs_no_release() {
+    let dir = tempfile::tempdir().unwrap();
+    let workflow =
+        "{version: 2, tasks: [{name: init, init: {}}, {name: up, upgrade: {to: current}}]}";
+    fs::write(dir.path().join("w.yaml"), workflow).unwrap();
+
+    let output = joinder_in(&dir, "explore w.yaml --task up --image mine:1 --dry-run");
+
+    let plan = stdout_of(&output);
+    assert_contains(&plan, "mine:1");
+    assert!(!plan.contains("upgrade image"), "{plan}");
+}
+
+#[test]
 fn a_relative_volume_begins_in_the_current_directory() {
     let dir = tempfile::tempdir().unwrap();
     fs::create_dir(dir.path().join("audit")).unwrap();

@@ -726,11 +726,11 @@ impl ExploreArgs {
         error
     }
 
-    /// If an upgrade is explored, `--image` is the image that it goes to, and binaries that it would replace are refused. Fails too if one cannot run
+    /// If an upgrade to a release is explored, `--image` is the image that it goes to, and binaries that it would replace are refused. Fails too if one cannot run
     /// in the nodes.
     fn cluster_options(&self, explored: &ExploredWorkflow) -> Result<ClusterOptions, Failure> {
         let mut cluster = self.cluster.clone();
-        if explored.main_task().is_upgrade() {
+        if explored.main_task().installs_release() {
             check_upgrade_keeps_binaries(explored.main_task(), &cluster)?;
             cluster.upgrade_image = cluster.image.take();
         }

@@ -108,8 +108,12 @@ impl Subject {
         self.expected.describe_omissions()
     }
 
-    pub(crate) fn is_upgrade(&self) -> bool {
+    pub(super) fn is_upgrade(&self) -> bool {
         matches!(self.step, Step::Upgrade(_))
+    }
+
+    pub(crate) fn installs_release(&self) -> bool {
+        matches!(&self.step, Step::Upgrade(upgrade) if upgrade.installs_release())
     }
 
     /// Whether the task upgrades to the version that the cluster is created with.
