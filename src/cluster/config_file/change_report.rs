@@ -51,7 +51,7 @@ impl ConfigReport {
         }
     }
 
-    /// The refusals as they are printed, each with its `error:`. `None` if there are none.
+    /// The refusals as they are printed, each with its `error:`. `None` if nothing is refused.
     pub fn refusals_as_errors(&self) -> Option<String> {
         let errors: Vec<String> = self
             .refusals

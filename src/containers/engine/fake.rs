@@ -592,7 +592,7 @@ impl FakeImage {
 
 struct FakeVolume {
     info: Volume,
-    /// The container that it belongs to; empty if there is none.
+    /// The container that it belongs to; empty for a volume of its own.
     container: String,
 }
 

@@ -66,7 +66,7 @@ impl<'a> Findings<'a> {
         content.contains(':').then_some(position)
     }
 
-    /// Parses the YAML documents that the text at a path holds, with their positions in the file. There are none if there is no
+    /// Parses the YAML documents that the text at a path holds, with their positions in the file. The list is empty if there is no
     /// such text, or if it is not YAML.
     pub fn parse_embedded_yaml(&self, path: &KeyPath) -> Vec<YamlNode> {
         let Some(node) = self.root.node_at(path) else {

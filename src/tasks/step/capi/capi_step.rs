@@ -493,7 +493,7 @@ fn check_network_is_supported(path: &KeyPath, topology: &Topology, findings: &mu
     }
 }
 
-/// Parses a version such as `v1.12.0`. `dev`, which stands for a build from a directory, is none.
+/// Parses a version such as `v1.12.0`. `dev`, which stands for a build from a directory, is not a version.
 fn parse_release(text: &str) -> Option<Version> {
     Version::parse(text.trim_start_matches('v')).ok()
 }
