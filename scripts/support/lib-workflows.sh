@@ -33,7 +33,8 @@ is_as_stated() {
     end' >/dev/null
 }
 
-# check_workflow LABEL STATED ARTIFACTS ARGUMENT...: calls `joinder run`, prints a row of the table, and fails unless it is as stated
+# check_workflow LABEL STATED ARTIFACTS ARGUMENT...: calls `joinder run`, prints a row of the table, and fails unless it is as stated,
+# and its replay comes to the same verdicts
 check_workflow() {
   local label=$1 stated=$2 artifacts=$3 began=$EPOCHSECONDS code=0 judged details=", no record" result=WRONG; shift 3
   rm -rf "${artifacts:?}"
@@ -43,6 +44,9 @@ check_workflow() {
   if judged=$(judgements "$artifacts" 2>>"$artifacts.log"); then
     details=$(jq -r 'map("; \(.verdict): \(.name): \(.saw | gsub("[|\n]"; " ") | .[:120])") | unique | join("")' <<<"$judged")
     if is_as_stated "$stated" "$code" <<<"$judged"; then result="as stated"; fi
+    if "$JOINDER" report "$artifacts" 2>&1 | grep -F 'judged again' >>"$artifacts.log"; then
+      details+="; its replay differs" result=WRONG
+    fi
   fi
 
   echo "| $label | $stated | exit code $code$details | $((EPOCHSECONDS - began)) | $result |"

@@ -89,6 +89,17 @@ impl CgroupFs {
         })
     }
 
+    /// How many processes of the node the kernel has killed for lack of memory. With cgroup v1, only those in the node's own cgroup count.
+    pub(super) fn count_oom_kills(&self) -> u64 {
+        let file = if self.is_v2() {
+            "memory.events"
+        } else {
+            "memory/memory.oom_control"
+        };
+        let text = read_text(&self.root.join(file)).unwrap_or_default();
+        find_field(&text, "oom_kill").unwrap_or(0)
+    }
+
     /// How long quotas above the node have throttled it. A node cannot see them, but since Linux 6.6 it can see their effect.
     /// `None` if the node has had a quota of its own, whose effect is in the same number.
     fn read_inherited_throttling(&self) -> Option<u64> {

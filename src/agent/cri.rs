@@ -1,11 +1,11 @@
-//! Does the container runtime answer? containerd listens on its socket before its CRI is ready; if kubeadm starts in between, its
-//! preflight checks fail with "server is not initialized yet".
+//! Calls to the container runtime, over the CRI.
 
 use std::io;
 
-use bytes::Bytes;
+use bytes::{Buf, Bytes, BytesMut};
+use h2::RecvStream;
 use h2::client::{self, SendRequest};
-use hyper::Request;
+use hyper::{Request, Response};
 use thiserror::Error;
 use tokio::net::UnixStream;
 
@@ -13,6 +13,7 @@ use super::proxy::{END_OF_STREAM, GrpcStatus, MORE_FOLLOWS, read_body};
 
 /// Exists in each version of the CRI since Kubernetes 1.26, and needs no pod.
 const VERSION_URL: &str = "http://localhost/runtime.v1.RuntimeService/Version";
+const EVENTS_URL: &str = "http://localhost/runtime.v1.RuntimeService/GetContainerEvents";
 /// gRPC's frame around a message without fields: not compressed, no bytes.
 const EMPTY_MESSAGE: [u8; 5] = [0; 5];
 
@@ -20,11 +21,11 @@ const EMPTY_MESSAGE: [u8; 5] = [0; 5];
 #[error("{socket}: {source}")]
 pub(super) struct CriError {
     socket: String,
-    source: VersionCallError,
+    source: CallError,
 }
 
 #[derive(Debug, Error)]
-enum VersionCallError {
+enum CallError {
     #[error(transparent)]
     Connect(#[from] io::Error),
     #[error(transparent)]
@@ -43,54 +44,98 @@ enum VersionCallError {
     NoStatus,
 }
 
-/// Checks that the container runtime at this Unix socket answers a call of the CRI.
+/// Checks that the container runtime at this Unix socket answers a call of the CRI. containerd listens before its CRI is ready; if kubeadm
+/// starts in between, its preflight checks fail with "server is not initialized yet".
 pub(super) async fn check_ready(socket: &str) -> Result<(), CriError> {
-    call_version(socket).await.map_err(|source| CriError {
+    call(socket, VERSION_URL, |response| async {
+        require_ok(read_status(response).await?)
+    })
+    .await
+}
+
+/// Passes on each encoded `ContainerEventResponse`, until the runtime ends the stream.
+pub(super) async fn follow_container_events(
+    socket: &str,
+    on_message: impl Fn(Bytes),
+) -> Result<(), CriError> {
+    call(socket, EVENTS_URL, |response| async move {
+        let mut body = response.into_body();
+        let mut received = BytesMut::new();
+        while let Some(chunk) = body.data().await.transpose()? {
+            body.flow_control().release_capacity(chunk.len())?;
+            received.extend(chunk);
+            while let Some(message) = take_message(&mut received) {
+                on_message(message);
+            }
+        }
+        Ok(())
+    })
+    .await
+}
+
+/// `None` until the first message is complete. Its frame has one byte of flags, and then its length.
+fn take_message(received: &mut BytesMut) -> Option<Bytes> {
+    let length = received.get(1..EMPTY_MESSAGE.len())?.get_u32() as usize;
+    let frame_length = EMPTY_MESSAGE.len() + length;
+    (received.len() >= frame_length).then(|| {
+        received
+            .split_to(frame_length)
+            .split_off(EMPTY_MESSAGE.len())
+            .freeze()
+    })
+}
+
+/// Calls a gRPC method whose request has no fields.
+async fn call<Reading: Future<Output = Result<(), CallError>>>(
+    socket: &str,
+    url: &str,
+    read: impl FnOnce(Response<RecvStream>) -> Reading,
+) -> Result<(), CriError> {
+    let exchange = async {
+        let stream = UnixStream::connect(socket).await?;
+        let (sender, connection) = client::handshake(stream).await?;
+        // A gRPC call is an HTTP/2 POST with these two headers.
+        let request = Request::post(url)
+            .header("content-type", "application/grpc")
+            .header("te", "trailers")
+            .body(())?;
+
+        // `connection` must be polled to transfer the bytes. If it ends first, no answer can come.
+        tokio::select! {
+            result = async { read(send_empty_message(sender, request).await?).await } => result,
+            ended = connection => match ended {
+                Ok(()) => Err(CallError::ConnectionClosed),
+                Err(error) => Err(CallError::ConnectionFailed(error)),
+            },
+        }
+    };
+    exchange.await.map_err(|source| CriError {
         socket: socket.to_owned(),
         source,
     })
 }
 
-/// Calls the CRI's gRPC method `Version`, and succeeds if its status is OK. The version itself is not read.
-async fn call_version(socket: &str) -> Result<(), VersionCallError> {
-    let stream = UnixStream::connect(socket).await?;
-    let (sender, connection) = client::handshake(stream).await?;
-    // A gRPC call is an HTTP/2 POST with these two headers.
-    let request = Request::post(VERSION_URL)
-        .header("content-type", "application/grpc")
-        .header("te", "trailers")
-        .body(())?;
-
-    // `connection` must be polled to transfer the bytes. If it ends first, no answer can come.
-    tokio::select! {
-        status = send_empty_message(sender, request) => require_ok(status?),
-        ended = connection => match ended {
-            Ok(()) => Err(VersionCallError::ConnectionClosed),
-            Err(error) => Err(VersionCallError::ConnectionFailed(error)),
-        },
-    }
-}
-
-fn require_ok(status: GrpcStatus) -> Result<(), VersionCallError> {
+fn require_ok(status: GrpcStatus) -> Result<(), CallError> {
     let GrpcStatus { code, message } = status;
     match code {
         Some(GrpcStatus::OK) => Ok(()),
-        Some(code) if message.is_empty() => Err(VersionCallError::RefusedWithoutMessage { code }),
-        Some(_) => Err(VersionCallError::Refused { message }),
-        None => Err(VersionCallError::NoStatus),
+        Some(code) if message.is_empty() => Err(CallError::RefusedWithoutMessage { code }),
+        Some(_) => Err(CallError::Refused { message }),
+        None => Err(CallError::NoStatus),
     }
 }
 
-/// Makes a gRPC call whose message has no fields, and returns the status of the response.
 async fn send_empty_message(
     sender: SendRequest<Bytes>,
     request: Request<()>,
-) -> Result<GrpcStatus, h2::Error> {
+) -> Result<Response<RecvStream>, h2::Error> {
     let (pending_response, mut request_body) =
         sender.ready().await?.send_request(request, MORE_FOLLOWS)?;
     request_body.send_data(Bytes::from_static(&EMPTY_MESSAGE), END_OF_STREAM)?;
-    let response = pending_response.await?;
+    pending_response.await
+}
 
+async fn read_status(response: Response<RecvStream>) -> Result<GrpcStatus, h2::Error> {
     // gRPC puts the status into the headers if the response has no body, and otherwise into the trailers.
     let status_in_headers = GrpcStatus::from_headers(response.headers());
     if status_in_headers.code.is_some() {

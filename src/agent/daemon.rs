@@ -13,6 +13,7 @@ use nix::unistd::Pid;
 use thiserror::Error;
 use tokio_util::sync::CancellationToken;
 
+use super::etcd_exit;
 use super::file_error::FileError;
 use super::process_group::{GroupCommand, ProcessError};
 use super::procfs_reader::{Component, ProcFs};
@@ -56,12 +57,13 @@ pub(super) async fn start(
 
     // A new process inherits the name of the thread that starts it, and only gets its program's name a moment later.
     let inherited_name = name_of_this_thread();
-    // Nobody waits for the child's exit here: tokio or the container's first process reaps it.
     let child = command.spawn(stdout.into(), stderr.into())?;
+    let pid = child.id();
+    etcd_exit::supervise(child, log.to_owned());
 
     let options = WaitOptions::without_stop(NAME_TIMEOUT, NAME_POLL_INTERVAL);
     wait(format!("name of {}", command.program), &options, || async {
-        check_renamed(child.id(), inherited_name.as_deref())
+        check_renamed(pid, inherited_name.as_deref())
     })
     .await?;
     Ok(())

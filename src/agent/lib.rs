@@ -11,6 +11,7 @@ mod dispatch;
 mod dry_run;
 mod etcd;
 mod etcd_calls;
+mod etcd_exit;
 mod etcd_log;
 mod etcd_manifest;
 mod etcd_sampler;

@@ -10,6 +10,7 @@ use tokio::time::{Instant, sleep, sleep_until};
 
 use super::cgroup::CgroupFs;
 use super::etcd::parse_metrics;
+use super::etcd_exit::follow_etcd_exits;
 use super::etcd_log::EtcdLog;
 use super::etcd_manifest::ManifestWatcher;
 use super::etcd_settings::EtcdSettings;
@@ -27,7 +28,7 @@ const COMPONENTS: [&str; 3] = ["etcd", "kube-apiserver", "kubelet"];
 const FILE_POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Reports to the host, forever, what happens in this node: its resource usage at each `interval`, events in etcd's
-/// manifest and log, and the kubelet's registration and certificate request. Without `etcd_log_file`, the log of etcd's
+/// manifest and log, etcd's exits, and the kubelet's registration and certificate request. Without `etcd_log_file`, the log of etcd's
 /// pod is followed.
 pub(super) async fn sample_node(
     node_name: &str,
@@ -38,6 +39,7 @@ pub(super) async fn sample_node(
     tokio::join!(
         sample_usage(interval, responder),
         follow_etcd_files(etcd_log_file, responder),
+        follow_etcd_exits(responder),
         follow_registration(node_name, responder),
         follow_kubelet_log(responder)
     );
@@ -55,12 +57,11 @@ pub(super) async fn fetch_etcd_metrics() -> Result<HttpResponse, HttpError> {
 }
 
 /// Reports at each `interval`, forever, the resource usage of the node and of its components (etcd, API server, kubelet), etcd's
-/// metrics if they have changed, and each start of a component.
+/// metrics, and each start of a component.
 async fn sample_usage(interval: Duration, responder: &Responder) {
     let cgroups = CgroupFs::of_node();
     let proc = ProcFs::of_node();
     let mut components = ComponentTracker::default();
-    let mut reported_metrics = None;
 
     loop {
         let start = Instant::now();
@@ -70,7 +71,7 @@ async fn sample_usage(interval: Duration, responder: &Responder) {
 
         let usage = read_usage(&cgroups, &proc, &components.running);
         let time = Stamp::now();
-        let metrics = fetch_changed_metrics(&mut reported_metrics).await;
+        let metrics = read_etcd_metrics().await;
         responder.send(CallResult::NodeSample {
             time,
             usage,
@@ -100,19 +101,12 @@ fn read_usage(
     usage
 }
 
-/// Fetches etcd's metrics. If they differ from `previous`, stores them there and returns them. `None` if they are unchanged, or
-/// cannot be read.
-async fn fetch_changed_metrics(previous: &mut Option<EtcdMetrics>) -> Option<EtcdMetrics> {
+/// Unchanged metrics are reported too, because only that shows that they still hold.
+async fn read_etcd_metrics() -> Option<EtcdMetrics> {
     let Ok(HttpResponse { status: 200, body }) = fetch_etcd_metrics().await else {
         return None;
     };
-
-    let metrics = parse_metrics(&body);
-    if previous.as_ref() == Some(&metrics) {
-        return None;
-    }
-    *previous = Some(metrics.clone());
-    Some(metrics)
+    Some(parse_metrics(&body))
 }
 
 /// Which components run, and how often each has started.

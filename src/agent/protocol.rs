@@ -272,7 +272,7 @@ pub enum CallResult {
         /// By component; `node` is the sum of all processes.
         #[serde(rename = "used")]
         usage: BTreeMap<String, ResourceUsage>,
-        /// Only if they have changed since the last report.
+        /// `None` if they cannot be read.
         metrics: Option<EtcdMetrics>,
     },
     /// Something has happened in the node.

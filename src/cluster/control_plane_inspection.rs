@@ -166,7 +166,7 @@ impl NewControlPlane<'_> {
 /// While the workflow keeps something broken on purpose, there are no retries, because the fault may last until its step ends.
 fn retry_time_unless_fault_active(events: &Bus) -> Duration {
     let is_fault_active =
-        events.read_state(|state| state.cluster.was_interrupted_since(Stamp::now()));
+        events.read_state(|state| state.cluster.is_silence_intended_since(Stamp::now()));
     if is_fault_active {
         Duration::ZERO
     } else {

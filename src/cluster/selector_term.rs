@@ -59,9 +59,12 @@ pub fn term_selects(term: &SelectorTerm, name: &str, role: Role, is_first: bool)
     }
 }
 
-/// Whether a container's name, such as `joinder-worker-2`, ends with this role and number.
+/// Whether a container's name ends with this role and number, as `joinder-worker-2` does, and kind's `kind-worker2` and `kind-worker`.
 fn has_number(name: &str, role: Role, number: u8) -> bool {
-    name.ends_with(&format!("-{}-{number}", role.as_str()))
+    let Some((_, rest)) = name.rsplit_once(&format!("-{}", role.as_str())) else {
+        return false;
+    };
+    rest.trim_start_matches('-') == number.to_string() || (rest.is_empty() && number == 1)
 }
 
 #[cfg(test)]

@@ -15,7 +15,7 @@ use super::topology_error::{NameFlaw, NodeVersionProblem, TopologyError, Topolog
 use joinder_containers::engine::api::Subnet;
 use joinder_containers::image::version::VersionRequest;
 use joinder_model::workflow::{
-    ClusterSpec, Discovery, DurationSpec, EtcdPlacement, NodeVersion, Selector,
+    ClusterSpec, Discovery, DurationSpec, Endpoint, EtcdPlacement, NodeVersion, Selector,
 };
 use joinder_system::wait::patience_factor;
 
@@ -419,6 +419,13 @@ impl Topology {
 
     pub fn load_balancer_name(&self) -> String {
         format!("{}-lb", self.name)
+    }
+
+    /// The only node to which the cluster's endpoint leads; `None` if it can lead to each control-plane node.
+    pub fn endpoint_node(&self) -> Option<&str> {
+        let is_one_node = matches!(self.network.endpoint, Endpoint::FirstNode | Endpoint::None);
+        let first = self.nodes.first().filter(|_| is_one_node)?;
+        Some(&first.name)
     }
 
     pub fn has_load_balancer(&self) -> bool {

@@ -18,6 +18,8 @@ use joinder_model::text::style::verdict_label;
 use joinder_system::clock::Stamp;
 use joinder_system::time_range::TimeRange;
 
+/// Keeps the trace of a long run small.
+const MAX_POINTS_PER_COUNTER: usize = 500;
 pub(super) const FILE_NAME: &str = "trace.json";
 
 const CLUSTER_PID: usize = 1;
@@ -284,7 +286,7 @@ impl TraceBuilder<'_> {
     fn add_counters(&mut self, pid: usize, node: &str) {
         for series in self.cluster.measurements.over_time(node) {
             let name = format!("{} {}", series.component, name_with_unit(series.measure));
-            for (time, value) in series.values {
+            for (time, value) in series.points(MAX_POINTS_PER_COUNTER) {
                 // In Chrome's trace format, `ph` is the type of an event and `ts` is its time.
                 self.events.push(json!({
                     "ph": COUNTER_EVENT,

@@ -416,3 +416,17 @@ fn a_version_that_leaves_nothing_to_upgrade_gets_a_warning() {
         assert_eq!(text.contains("not from v1.36"), has_warning, "{text}");
     }
 }
+
+#[test]
+fn a_dry_run_shows_the_harm_that_a_task_intends() {
+    let dir = tempfile::tempdir().unwrap();
+    let workflow = "version: 2\ncluster: {controlPlanes: 2}\ntasks:\n- {name: up, create: {}}\n\
+                    - name: reboot\n  exec: {nodes: cp2, command: [reboot]}\n  \
+                    breaks: {nodes: cp2, harm: [crash, outage]}\n";
+    fs::write(dir.path().join("w.yaml"), workflow).unwrap();
+
+    let output = joinder_in(&dir, "run w.yaml --dry-run");
+
+    assert_exit_code(&output, 0);
+    assert_contains(&stdout_of(&output), "intends crash and outage on cp2");
+}

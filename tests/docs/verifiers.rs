@@ -82,7 +82,7 @@ impl Checkout {
         )
     }
 
-    /// Asserts the exit code, and returns the command lines of the stubs, without joinder's version and lists.
+    /// Asserts the exit code, and returns the command lines of the stubs, without joinder's version, lists and replays.
     #[track_caller]
     fn calls_of(&self, command: &str, code: i32) -> Vec<String> {
         let output = self.run(command);
@@ -90,7 +90,7 @@ impl Checkout {
         self.0
             .calls()
             .lines()
-            .filter(|line| !line.contains(" -o "))
+            .filter(|line| !line.contains(" -o ") && !line.contains("joinder report "))
             .map(|line| line.trim().to_owned())
             .collect()
     }

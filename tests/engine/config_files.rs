@@ -52,7 +52,7 @@ async fn a_pass_without_a_file_is_inconclusive_live_and_in_the_replay() {
     let mut replay = Replay::default();
     for record in [start].into_iter().chain(run.records).chain([end]) {
         assert!(!format!("{record:?}").contains("192.0.2."), "{record:?}");
-        assert_eq!(replay.apply(&record), None);
+        assert_eq!(replay.apply(&record), [""; 0]);
     }
 }
 

@@ -112,6 +112,7 @@ async fn no_event_names_a_node_after_it_was_deleted() {
             "worked delete one",
             "cleaned",
             "evidence step passed",
+            "evidence window",
             "task-finished delete passed"
         ]
     );

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use joinder_model::event::{Event, FaultStatus, Outcome, Verdict};
+use joinder_model::event::{Event, FaultStatus, Harm, Outcome, Verdict};
 use joinder_tasks::plan::Plan;
 
 use crate::assertions::assert_contains;
@@ -69,23 +69,30 @@ struct Outage {
     lasts_until_healed: bool,
 }
 
-/// The outage of the first fault that was triggered.
+/// The outage that the run's only fault has intended.
 fn outage(run: &FinishedRun) -> Outage {
+    let mut down_nodes = Vec::new();
     for event in &run.events {
-        if let Event::FaultChanged { status, .. } = event
-            && let FaultStatus::Triggered {
-                down_nodes,
-                lasts_until_healed,
-                ..
-            } = status
+        if let Event::IntentBegan { nodes, harm, .. } = event
+            && harm.contains(&Harm::Outage)
         {
-            return Outage {
-                down_nodes: down_nodes.clone(),
-                lasts_until_healed: *lasts_until_healed,
-            };
+            down_nodes.extend_from_slice(nodes);
         }
     }
-    panic!("no fault was triggered: {}", run.messages())
+
+    let end = run.position(|event| matches!(event, Event::IntentEnded { .. }));
+    let is_healing = |status| matches!(status, &FaultStatus::Healed);
+    Outage {
+        down_nodes,
+        lasts_until_healed: matches!(&run.events[end + 1], Event::FaultChanged { status, .. } if is_healing(status))
+            && !matches!(
+                &run.events[end - 1],
+                Event::FaultChanged {
+                    status: FaultStatus::Triggered { .. },
+                    ..
+                }
+            ),
+    }
 }
 
 /// Asserts the verdict of the judgement with this name, and returns its text on what was seen.

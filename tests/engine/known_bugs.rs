@@ -96,7 +96,7 @@ async fn an_own_image_has_the_bug_or_does_not_have_it() {
 async fn a_known_error_excuses_damage_only_if_the_bug_names_it() {
     for (fails, code) in [
         ("error: too many learner", 100),
-        ("error: too many learner, residue: voter", 0),
+        ("error: too many learner, residue: voter", 100),
         ("error: too many learner, residue: voter, damage: []", 100),
         ("error: too many learner, damage: [lost-member]", 100),
         ("error: too many learner, damage: [unstarted-voter]", 0),

@@ -3,8 +3,7 @@
 use std::collections::BTreeMap;
 
 use joinder_model::event::{
-    CallKind, ClientCall, Event, Evidence, ExpectationKey, Judgement, MemberMilestone, Operation,
-    Verdict,
+    CallKind, ClientCall, Event, ExpectationKey, Judgement, MemberMilestone, Operation, Verdict,
 };
 
 use crate::assertions::assert_contains;
@@ -244,16 +243,14 @@ async fn writes_are_read_back_after_a_restart_that_succeeds_and_expects_nothing(
     let run = run_tasks(&Rig::new(), tasks).await;
 
     run.assert_no_failure();
-    let tasks_with_read: Vec<usize> = run
-        .events
-        .iter()
-        .filter_map(|event| match event {
-            Event::Evidence {
-                task_index,
-                evidence: Evidence::FinalRead { read: Ok(_) },
-            } => Some(*task_index),
-            _ => None,
-        })
-        .collect();
-    assert_eq!(tasks_with_read, [2, 3], "the join and the restart");
+    for task in ["join", "restart"] {
+        let later_events = &run.events[run.position_of_task_end(task)..];
+        let next = later_events.iter().find(|event| {
+            matches!(
+                event,
+                Event::WritesReadBack { .. } | Event::TaskStarted { .. }
+            )
+        });
+        assert!(matches!(next, Some(Event::WritesReadBack { .. })), "{task}");
+    }
 }

@@ -22,6 +22,7 @@ mod fake_engine;
 mod fast;
 mod faults;
 mod growth;
+mod harm;
 mod installer;
 mod invariants;
 mod inventory;

@@ -74,6 +74,6 @@ async fn expectations_on_secrets_are_judged_alike_live_and_from_the_masked_recor
     let mut replay = Replay::default();
     for record in [start].into_iter().chain(run.records) {
         assert!(!format!("{record:?}").contains("secret-23"), "{record:?}");
-        assert_eq!(replay.apply(&record), None);
+        assert_eq!(replay.apply(&record), [""; 0]);
     }
 }

@@ -7,7 +7,7 @@ use joinder_containers::engine::fake::FailingCalls;
 use joinder_containers::engine::{
     ContainerEngine, ContainerSpec, NetworkAttachment, NetworkSpec, label,
 };
-use joinder_model::event::{Event, Operation, Verdict, WatchNotice};
+use joinder_model::event::{Event, IntentSource, Operation, Verdict, WatchNotice};
 use joinder_tasks::plan::Plan;
 use tokio::time::sleep;
 
@@ -226,4 +226,33 @@ async fn a_failure_to_attach_only_matters_if_invariants_are_enforced() {
         assert_eq!(run.judgement("I1 one-cluster").verdict, verdict);
         assert_contains(&run.messages(), "cannot watch mine-control-plane1");
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_node_that_the_engine_stops_is_an_intended_outage_and_the_user_is_told() {
+    let rig = rig_with_kinds_network().await;
+
+    let run = run_while(&rig, &plan_that_watches(false), async {
+        create_node(&rig, "mine", 1).await;
+        sleep(Duration::from_secs(10)).await;
+        let killed = rig
+            .engine
+            .signal_container("mine-control-plane1", "SIGKILL")
+            .await;
+        killed.expect("killed");
+    })
+    .await;
+
+    run.assert_passed();
+    assert_contains(&run.messages(), "the node mine-control-plane1 has stopped");
+    let is_outage = |event: &Event| {
+        matches!(
+            event,
+            Event::IntentBegan {
+                source: IntentSource::Engine,
+                ..
+            }
+        )
+    };
+    assert_eq!(run.count(is_outage), 1);
 }

@@ -10,14 +10,25 @@ use crate::invariants::{invariant_judgements, verdict};
 use crate::support::{FinishedRun, Rig, plan};
 
 const LOSE_QUORUM: &str = "{name: break, exec: {nodes: cp1, command: [lose-quorum]}}";
+const LOSE_QUORUM_ON_PURPOSE: &str = "{name: break, exec: {nodes: cp1, command: [lose-quorum]}, breaks: {nodes: cp2, harm: [outage]}}";
 const KUBECTL_FAILS: &str = "{name: down, exec: {nodes: cp1, command: [kubectl], exitCode: 1}}";
 const WAIT: &str = "{name: wait, wait: {time: 5s}}";
 const DELETE: &str = "{name: delete, force: true, delete: {}}";
 const FAULT: &str = "{name: fault, fault: {id: cut, do: {partition: {from: cp2, to: cp1}}}}";
+const SCHEDULER_PAUSED: &str =
+    "{name: fault, fault: {id: stuck, do: {pause: {what: kube-scheduler, nodes: cp2}}}}";
+const RECOVERED_OUTAGE: &str =
+    "{name: early, wait: {time: 1s}, breaks: {nodes: all, harm: [outage]}}";
+const API_OUTAGE: &str = "{name: api, wait: {time: 1s}, breaks: {nodes: all, harm: [api-outage]}}";
 const ALL_READY: &str = "{name: ready, expect: {nodes: {ready: 2}}}";
 
 /// Runs these tasks after two control planes were set up. Each of the workflow's `keys` and `cluster_keys` is followed by a comma.
-async fn run_after_join(rig: &Rig, keys: &str, cluster_keys: &str, tasks: &[&str]) -> FinishedRun {
+pub(crate) async fn run_after_join(
+    rig: &Rig,
+    keys: &str,
+    cluster_keys: &str,
+    tasks: &[&str],
+) -> FinishedRun {
     for failing_program in ["kubectl", "false"] {
         rig.nodes
             .set_program_output("one-control-plane-1", failing_program, &[], 1);
@@ -30,7 +41,7 @@ async fn run_after_join(rig: &Rig, keys: &str, cluster_keys: &str, tasks: &[&str
     rig.run(&plan(&workflow)).await
 }
 
-fn message(run: &FinishedRun, invariant: Invariant) -> &str {
+pub(crate) fn message(run: &FinishedRun, invariant: Invariant) -> &str {
     let mut judgements = invariant_judgements(run).into_iter();
     let judgement = judgements.find(|judgement| judgement.name == invariant.check_id());
     &judgement.expect("a verdict").actual
@@ -44,7 +55,7 @@ fn rig_without_services() -> Rig {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_dead_cluster_fails_and_the_message_says_how_to_opt_out() {
+async fn a_dead_cluster_fails_and_the_message_says_how_to_declare_that() {
     let unrelated_failure = "{name: other, exec: {nodes: cp1, command: ['false'], exitCode: 1}}";
     let bug_of_other_version =
         "knownBad: [{kubeadm: {'1.31': '>=1.31.0'}, issue: x/y#1, fails: {step: break}}],";
@@ -55,6 +66,10 @@ async fn a_dead_cluster_fails_and_the_message_says_how_to_opt_out() {
         ("", &[LOSE_QUORUM, DELETE, "{name: again, init: {}}"]),
         ("", &[LOSE_QUORUM, unrelated_failure]),
         ("", &[KUBECTL_FAILS, WAIT, LOSE_QUORUM]),
+        ("", &[LOSE_QUORUM, WAIT, KUBECTL_FAILS]),
+        ("", &[SCHEDULER_PAUSED, LOSE_QUORUM]),
+        ("", &[LOSE_QUORUM, API_OUTAGE]),
+        ("load: {rate: 2},", &[RECOVERED_OUTAGE, WAIT, LOSE_QUORUM]),
         ("", &["{name: reset, reset: {nodes: cp2}}", LOSE_QUORUM]),
         ("", &[FAULT, WAIT, "{name: heal, heal: cut}", LOSE_QUORUM]),
         ("load: {off: true},", &[KUBECTL_FAILS, LOSE_QUORUM]),
@@ -72,9 +87,9 @@ async fn a_dead_cluster_fails_and_the_message_says_how_to_opt_out() {
             message.contains("etcd has no quorum"),
             "{keys} {tasks:?}: {message}"
         );
-        let advice = &run.judgement("alive-at-end").advice;
+        let advice = run.judgement("alive-at-end").advice.last().expect("advice");
         assert!(
-            advice[1].contains("`invariants: {off: [alive-at-end]}`"),
+            advice.contains("`breaks: {nodes: ") && advice.contains("outage]}`"),
             "{advice:?}"
         );
         run.assert_first_failure("alive-at-end");
@@ -95,6 +110,22 @@ async fn a_quorum_without_an_api_is_not_alive() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn without_clients_a_declared_outage_of_the_api_lasts_until_the_next_task() {
+    for (tasks, expected) in [
+        ([WAIT, API_OUTAGE], Verdict::Pass),
+        ([API_OUTAGE, WAIT], Verdict::Fail),
+    ] {
+        let rig = Rig::new();
+        rig.nodes
+            .fail_probes(|probe| matches!(probe, Probe::ApiWrite { .. }));
+
+        let run = run_after_join(&rig, "", "", &tasks).await;
+
+        assert_eq!(verdict(&run, Invariant::AliveAtEnd), Some(expected));
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_declared_outage_is_exempt() {
     let known_bug =
         "knownBad: [{kubeadm: {'1.36': '>=1.36.0'}, issue: x/y#1, fails: {step: use}}],";
@@ -102,22 +133,26 @@ async fn a_declared_outage_is_exempt() {
     let alarm = "{name: fill, exec: {nodes: cp1, command: [fill-up]}}";
 
     for (keys, tasks, reason) in [
-        ("", &[FAULT, WAIT, LOSE_QUORUM, DELETE][..], "was active"),
         (
             "",
-            &[LOSE_QUORUM, WAIT, KUBECTL_FAILS],
-            "declares an outage",
+            &[FAULT, WAIT, LOSE_QUORUM, DELETE][..],
+            "intends the outage",
+        ),
+        (
+            "",
+            &[LOSE_QUORUM_ON_PURPOSE, WAIT, KUBECTL_FAILS],
+            "intends the outage",
         ),
         (
             "",
             &["{name: reset, reset: {nodes: all}}"],
-            "steps have taken",
+            "intends the outage",
         ),
         ("", &[DELETE, "{name: create, create: {}}"], "has a quorum"),
         (
             "load: {off: true},",
-            &[LOSE_QUORUM, KUBECTL_FAILS, WAIT],
-            "declares an outage",
+            &[LOSE_QUORUM_ON_PURPOSE, WAIT],
+            "intends the outage",
         ),
         (
             "invariants: {off: [no-alarm]},",

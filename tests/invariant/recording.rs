@@ -4,7 +4,8 @@ use std::path::Path;
 use std::time::Duration;
 
 use joinder_model::event::{
-    CallKind, CallOutcome, ClientCall, Event, EventRecord, Judgement, KubeadmCall, MemberMilestone,
+    CallKind, CallOutcome, ClientCall, Event, EventRecord, FinalRead, Judgement, KubeadmCall,
+    MemberMilestone,
 };
 use joinder_model::state::RunState;
 use joinder_system::clock::Stamp;
@@ -81,10 +82,31 @@ fn add_calls(original: Vec<EventRecord>) -> Vec<EventRecord> {
         }
     }
 
+    let mut all = records.iter();
+    let last_sample = all.rposition(|record| matches!(record.event, Event::EtcdSampled { .. }));
+    let after_samples = last_sample.expect("a sample") + 1;
+    records.splice(
+        after_samples..after_samples,
+        write_and_read_back(writes_end),
+    );
+
     for (number, record) in (1..).zip(&mut records) {
         record.seq = number;
     }
     records
+}
+
+fn write_and_read_back(time: Stamp) -> [EventRecord; 2] {
+    let mut write = acknowledged_write(time, FIRST);
+    if let Event::ClientCallFinished { call } = &mut write {
+        call.key = format!("own/{FIRST}/1");
+    }
+    let read = FinalRead {
+        began: time.after(WRITE_INTERVAL),
+        unique_keys: [(format!("own/{FIRST}/"), vec![(1, 1)])].into(),
+        registers: Vec::new(),
+    };
+    [write, Event::WritesReadBack { read }].map(|event| unnumbered_record(time, event))
 }
 
 fn has_member_list(event: &Event) -> bool {

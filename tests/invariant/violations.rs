@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use joinder_model::event::{
     CallOutcome, EtcdSample, Event, EventRecord, Member, MemberId, MemberMilestone, MemberStatus,
-    Notice, Operation, Outcome, ProbeFailure,
+    Notice, Operation, Outcome, ProbeFailure, ProcessEnd,
 };
 use joinder_tasks::invariant::Invariant;
 
@@ -52,6 +52,8 @@ pub(crate) fn violate(invariant: Invariant, records: &mut Vec<EventRecord>) {
             let status = statuses(records).next().expect("a status");
             status.errors.push("memberID:1 alarm:CORRUPT ".into());
         }
+        Invariant::NoEtcdCrash => kill_joiners_etcd(records),
+        Invariant::WritesKept => lose_all_writes(records),
         Invariant::LearnerFirst => add_as_voters(records),
         Invariant::Promoted => never_promote(records),
         Invariant::SameManifests
@@ -288,6 +290,25 @@ fn fail_probe(failing: Invariant, records: &mut [EventRecord]) {
             && *invariant == failing.check_id()
         {
             *result = Err(ProbeFailure::broken("no response"));
+        }
+    }
+}
+
+fn kill_joiners_etcd(records: &mut [EventRecord]) {
+    let last = records.last_mut().expect("an event");
+    last.event = Event::Noticed {
+        node: JOINER.to_owned(),
+        observed_at: last.time,
+        notice: Notice::EtcdEnded {
+            end: ProcessEnd::Killed,
+        },
+    };
+}
+
+fn lose_all_writes(records: &mut [EventRecord]) {
+    for record in records {
+        if let Event::WritesReadBack { read } = &mut record.event {
+            read.unique_keys.clear();
         }
     }
 }

@@ -36,8 +36,10 @@ mod working_cluster;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Output};
 
+use joinder::runner::Replay;
 use joinder_containers::engine::docker::DockerEngine;
 use joinder_containers::engine::{ContainerEngine, label};
+use joinder_model::record;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
@@ -99,6 +101,25 @@ fn assert_exit_code(output: &Output, code: i32) {
         "{}\n\n{printed}",
         reasons.join("\n")
     );
+    assert_replay_agrees(&printed);
+}
+
+/// Judges the record of each run again whose summary is in this output.
+#[track_caller]
+fn assert_replay_agrees(printed: &str) {
+    for line in printed.lines() {
+        let Some(dir) = line.strip_prefix("artifacts  ") else {
+            continue;
+        };
+        let dir = Path::new(env!("CARGO_MANIFEST_DIR")).join(dir.trim());
+        if !record::events_file(&dir).exists() {
+            continue;
+        }
+
+        let (mut replay, mut differences) = (Replay::default(), Vec::new());
+        record::read_events(&dir, |entry| differences.extend(replay.apply(entry))).expect("read");
+        assert_eq!(differences, [""; 0], "{}", dir.display());
+    }
 }
 
 fn send_signal(child: &Child, signal: Signal) {
@@ -115,7 +136,9 @@ fn succeeds(args: &[&str]) -> String {
         "{args:?}: {}",
         combined_output(&output)
     );
-    combined_output(&output)
+    let printed = combined_output(&output);
+    assert_replay_agrees(&printed);
+    printed
 }
 
 /// Runs a workflow, with its artifacts in `dir`.

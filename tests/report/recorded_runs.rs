@@ -10,6 +10,9 @@ use joinder::runner::Replay;
 use joinder_model::event::{Event, EventRecord};
 use joinder_report::rebuild_report;
 
+/// In the record `inconclusive`, the only write ends after a step has begun to stop etcd, so its time is not counted.
+const REWORDED: &str = "I6 write-gap was Pass (1 writes, at most 20ms between two), and is now Pass (1 writes, at most 0ms between two)";
+
 fn read_gzipped(path: &Path) -> String {
     let file = fs::File::open(path).expect("opened");
     read_to_string(GzDecoder::new(file))
@@ -76,6 +79,7 @@ fn replay(path: &Path) -> String {
             recorded_exit_code = exit_code;
         }
     }
+    differences.retain(|difference| difference != REWORDED);
     assert!(
         differences.is_empty(),
         "{name}:\n{}",

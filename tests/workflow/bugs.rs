@@ -182,15 +182,6 @@ fn tested_kubeadm_version(plan: &Plan) -> Option<&str> {
 }
 
 #[test]
-fn each_entry_names_its_damage() {
-    for bug in bugs() {
-        for entry in bug.known_bad() {
-            assert!(entry.fails.damage.is_some(), "{}", bug.name);
-        }
-    }
-}
-
-#[test]
 fn known_bad_means_just_the_bad_versions() {
     for bug in bugs() {
         for stated in &bug.versions {

@@ -18,6 +18,8 @@ tasks:
     nodes: cp2
     script: |
       kubeadm reset --force --skip-phases=remove-etcd-member
+  # kubeadm reset ends etcd with SIGKILL; the outage is left undeclared
+  breaks: {nodes: cp2, harm: [kill]}
 - name: delete
   force: true
   delete: {}

@@ -6,8 +6,6 @@ summary: A joining member votes from the start
 cluster:
   controlPlanes: 2
   loadBalancer: false
-# follows from it
-invariants: {off: [truthful]}
 tasks:
 - name: init
   timeout: 5m
@@ -29,6 +27,8 @@ tasks:
 - name: join
   timeout: 5m
   join: {}
+  # follows from it
+  breaks: {nodes: cp2, harm: [unstarted-voter]}
 - name: delete
   force: true
   delete: {}

@@ -13,12 +13,10 @@ cluster:
   kubernetes: "{{ .vars.kubernetes }}"
   controlPlanes: 2
   loadBalancer: false
-# the known failure leaves a learner that never starts
-invariants: {off: [started]}
 knownBad:
 - kubeadm: {"1.29": "<1.29.10", "1.30": "<1.30.6", "1.31": "<1.31.2"}
   issue: kubernetes/kubeadm#3111
-  fails: {step: join, error: Peer URLs already exists, residue: unnamed-learner, also: [members], damage: []}
+  fails: {step: join, error: Peer URLs already exists, residue: unnamed-learner, also: [members]}
 tasks:
 - name: init
   timeout: 4m

@@ -15,12 +15,10 @@ cluster:
   kubernetes: "{{ .vars.kubernetes }}"
   controlPlanes: 1
 load: {preload: 100MiB, rate: 100}
-# the copy and etcd share a disk
-invariants: {off: [write-gap]}
 knownBad:
 - kubeadm: {"1.36": ">=1.36.0", "1.37": ">=1.37.0", "1.38": ">=1.38.0"}
   issue: no report known
-  fails: {step: the backup is intact, error: the backup is damaged, damage: []}
+  fails: {step: the backup is intact, error: the backup is damaged}
 tasks:
 - name: init
   timeout: 6m
@@ -53,6 +51,8 @@ tasks:
         break
       done
     output: {lacks: [the backup is damaged], contains: [kubeadm is stopped in its backup]}
+  # the copy and etcd share a disk
+  breaks: {nodes: cp1, harm: [lag]}
 - name: delete
   force: true
   delete: {}

@@ -22,7 +22,7 @@ knownBad:
     "1.36": "<1.36.7"
     "1.37": "<1.37.3"
   issue: kubernetes/kubeadm#3324
-  fails: {step: upgrade, error: cannot stat, damage: []}
+  fails: {step: upgrade, error: cannot stat}
 tasks:
 - name: init
   timeout: 4m

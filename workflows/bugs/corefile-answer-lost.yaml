@@ -17,7 +17,7 @@ cluster:
 knownBad:
 - kubeadm: {"1.36": ">=1.36.0", "1.37": ">=1.37.0", "1.38": ">=1.38.0"}
   issue: no report known
-  fails: {step: CoreDNS fits its Corefile, error: half migrated, damage: []}
+  fails: {step: CoreDNS fits its Corefile, error: half migrated}
 tasks:
 - name: init
   timeout: 4m

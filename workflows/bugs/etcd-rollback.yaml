@@ -17,7 +17,7 @@ cluster:
 knownBad:
 - kubeadm: {"1.35": ">=1.35.11", "1.36": ">=1.36.7", "1.37": ">=1.37.3", "1.38": ">=1.38.0"}
   issue: kubernetes/kubernetes#143087
-  fails: {step: etcd answers, error: tocommit, damage: []}
+  fails: {step: etcd answers, error: tocommit, damage: [crash]}
 tasks:
 - name: init
   timeout: 4m
@@ -61,6 +61,7 @@ tasks:
       grep '^\[upgrade/etcd\]' /tmp/upgrade.log
       exit $code
     output: {contains: [Failed to healthcheck]}
+  breaks: {nodes: cp3, harm: [disruption]}
 - name: restart etcd
   restart: {nodes: cp3, what: etcd}
 - name: etcd answers

@@ -22,7 +22,7 @@ load: {off: true}
 knownBad:
 - kubeadm: {"1.36": ">=1.36.0", "1.37": ">=1.37.0", "1.38": ">=1.38.0"}
   issue: no report known
-  fails: {step: etcd answers, error: is not supported, damage: []}
+  fails: {step: etcd answers, error: is not supported, damage: [crash]}
 tasks:
 - name: init
   timeout: 4m

@@ -14,7 +14,7 @@ cluster:
 knownBad:
 - kubeadm: {"1.37": ">=1.37.0", "1.38": ">=1.38.0"}
   issue: rootless-containers/usernetes#400
-  fails: {step: free ports pass, error: Port 2379 is in use, damage: []}
+  fails: {step: free ports pass, error: Port 2379 is in use}
 tasks:
 - name: create
   create: {}

@@ -16,7 +16,6 @@ cluster:
   loadBalancer: false
   etcd: {args: {max-learners: 2}}
   timeouts: {etcdAPICall: 30s}
-invariants: {off: [started, cause]}
 tasks:
 - name: init
   timeout: 4m

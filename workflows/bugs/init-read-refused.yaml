@@ -12,14 +12,13 @@ matrix:
 cluster:
   name: init-refused
   kubernetes: "{{ .vars.kubernetes }}"
-invariants: {off: [cause]}
 knownBad:
 - kubeadm: {"1.36": ">=1.36.0", "1.37": ">=1.37.0", "1.38": ">=1.38.0"}
   issue: no report known
-  fails: {step: init, error: phase addon/coredns, damage: []}
+  fails: {step: init, error: phase addon/coredns}
 - kubeadm: {"1.36": ">=1.36.0", "1.37": ">=1.37.0", "1.38": ">=1.38.0"}
   issue: no report known
-  fails: {step: init, error: error to get token reference, damage: []}
+  fails: {step: init, error: error to get token reference}
 tasks:
 - name: init
   timeout: 5m

@@ -13,7 +13,7 @@ cluster:
 knownBad:
 - kubeadm: {"1.36": ">=1.36.1", "1.37": ">=1.37.0", "1.38": ">=1.38.0"}
   issue: no report known
-  fails: {step: init, error: unable to create ClusterRoleBinding, damage: []}
+  fails: {step: init, error: unable to create ClusterRoleBinding}
 tasks:
 - name: create
   create: {}

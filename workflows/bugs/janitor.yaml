@@ -16,8 +16,6 @@ cluster:
   controlPlanes: 2
   loadBalancer: false
   timeouts: {etcdAPICall: 20s}
-# a join that fails by what others do
-invariants: {off: [started, cause]}
 tasks:
 - name: init
   timeout: 4m

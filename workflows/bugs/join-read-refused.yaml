@@ -15,11 +15,10 @@ cluster:
   kubernetes: "{{ .vars.kubernetes }}"
   controlPlanes: 2
   loadBalancer: false
-invariants: {off: [cause]}
 knownBad:
 - kubeadm: {"1.36": ">=1.36.0", "1.37": ">=1.37.0", "1.38": ">=1.38.0"}
   issue: no report known
-  fails: {step: join, error: refused by joinder's fault, damage: []}
+  fails: {step: join, error: refused by joinder's fault}
 tasks:
 - name: init
   timeout: 4m

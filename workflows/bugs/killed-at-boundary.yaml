@@ -20,8 +20,6 @@ cluster:
   controlPlanes: 2
   loadBalancer: false
   timeouts: {etcdAPICall: 30s}
-# the learner that nobody starts is what this is about
-invariants: {off: [started, cause]}
 tasks:
 - name: init
   timeout: 4m

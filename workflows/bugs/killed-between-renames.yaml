@@ -20,7 +20,7 @@ load: {off: true}
 knownBad:
 - kubeadm: {"1.36": ">=1.36.0", "1.37": ">=1.37.0", "1.38": ">=1.38.0"}
   issue: no report known
-  fails: {step: upgrade again, error: has no manifest, damage: []}
+  fails: {step: upgrade again, error: has no manifest}
 tasks:
 - name: init
   timeout: 4m

@@ -19,7 +19,7 @@ cluster:
 knownBad:
 - kubeadm: {"1.29": ">=1.29.0", "1.30": ">=1.30.0", "1.31": ">=1.31.0", "1.32": ">=1.32.0", "1.33": "<1.33.10", "1.34": "<1.34.6", "1.35": "<1.35.3"}
   issue: kubernetes/kubeadm#3287
-  fails: {step: join, error: rpc not supported for learner, damage: []}
+  fails: {step: join, error: rpc not supported for learner}
 tasks:
 - name: init
   timeout: 4m

@@ -18,8 +18,6 @@ cluster:
   kubernetes: "{{ .vars.kubernetes }}"
   controlPlanes: 2
   loadBalancer: false
-# the known failure breaks both: a learner that may not have started, and an error that names no cause
-invariants: {off: [started, cause]}
 knownBad:
 - kubeadm:
     "1.32": ">=1.32.12"
@@ -29,7 +27,7 @@ knownBad:
     "1.36": "<1.36.7"
     "1.37": "<1.37.3"
   issue: kubernetes/kubernetes#143356
-  fails: {step: join, error: context deadline exceeded, damage: []}
+  fails: {step: join, error: context deadline exceeded}
 tasks:
 - name: init
   timeout: 4m

@@ -14,11 +14,10 @@ cluster:
   loadBalancer: false
   # in place of two minutes
   timeouts: {etcdAPICall: 60s}
-invariants: {off: [started, cause]}
 knownBad:
 - kubeadm: {"1.36": ">=1.36.0", "1.37": ">=1.37.0", "1.38": ">=1.38.0"}
   issue: no report known
-  fails: {step: join, error: is not started, residue: unnamed-learner, damage: []}
+  fails: {step: join, error: is not started, residue: unnamed-learner}
 tasks:
 - name: init
   timeout: 4m

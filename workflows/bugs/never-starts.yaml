@@ -19,12 +19,10 @@ cluster:
   kubeadm: |
     kind: JoinConfiguration
     {{ if ge .vars.kubernetes "v1.31" }}timeouts: {etcdAPICall: 20s}{{ end }}
-# the learner that nobody starts is what this is about; what kubeadm says of it is judged
-invariants: {off: [started]}
 knownBad:
 - kubeadm: {"1.29": ">=1.29.0", "1.30": ">=1.30.0", "1.31": ">=1.31.0", "1.32": "<1.32.12", "1.33": "<1.33.8", "1.34": "<1.34.4", "1.35": "<1.35.1"}
   issue: kubernetes/kubeadm#3269
-  fails: {step: join, error: in sync with leader, residue: unnamed-learner, damage: []}
+  fails: {step: join, error: in sync with leader, residue: unnamed-learner}
 tasks:
 - name: init
   timeout: 4m

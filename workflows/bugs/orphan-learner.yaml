@@ -15,8 +15,6 @@ cluster:
   controlPlanes: 3
   loadBalancer: false
   timeouts: {etcdAPICall: 20s}
-# the learner that nobody starts is what this is about
-invariants: {off: [started, cause]}
 tasks:
 - name: init
   timeout: 4m
@@ -24,6 +22,7 @@ tasks:
 - name: the node ends
   timeout: 3m
   join: {nodes: cp2}
+  breaks: {nodes: cp2, harm: [failed-kubeadm, unstarted-learner]}
   faults:
   - id: gone
     on: {call: MemberAdd, node: cp2, at: answer}

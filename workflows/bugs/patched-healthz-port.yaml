@@ -21,7 +21,7 @@ cluster:
 knownBad:
 - kubeadm: {"1.36": ">=1.36.0", "1.37": ">=1.37.0", "1.38": ">=1.38.0"}
   issue: no report known
-  fails: {step: init, error: "127.0.0.1:10248", damage: []}
+  fails: {step: init, error: "127.0.0.1:10248"}
 tasks:
 - name: init
   timeout: 5m

@@ -13,7 +13,7 @@ cluster:
 knownBad:
 - kubeadm: {"1.36": ">=1.36.0", "1.37": ">=1.37.0", "1.38": ">=1.38.0"}
   issue: no report known
-  fails: {step: kubectl reads the manifests, error: invalid Yaml document separator, damage: []}
+  fails: {step: kubectl reads the manifests, error: invalid Yaml document separator}
 tasks:
 - name: create
   create: {}

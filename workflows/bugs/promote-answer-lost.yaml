@@ -17,10 +17,10 @@ cluster:
 knownBad:
 - kubeadm: {"1.32": ">=1.32.12", "1.33": ">=1.33.8", "1.34": ">=1.34.4, <1.34.10", "1.35": ">=1.35.1, <1.35.7", "1.36": "<1.36.3"}
   issue: kubernetes/kubeadm#3317
-  fails: {step: join, error: can only promote a learner member, residue: voter, damage: []}
+  fails: {step: join, error: can only promote a learner member, residue: voter}
 - kubeadm: {"1.29": ">=1.29.0", "1.30": ">=1.30.0", "1.31": "<1.31.11", "1.32": "<1.32.7", "1.33": "<1.33.3"}
   issue: kubernetes/kubeadm#3152
-  fails: {step: join, error: can only promote a learner member, residue: voter, damage: []}
+  fails: {step: join, error: can only promote a learner member, residue: voter}
 tasks:
 - name: init
   timeout: 4m

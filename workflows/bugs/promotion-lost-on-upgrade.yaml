@@ -16,7 +16,7 @@ cluster:
 knownBad:
 - etcd: {"3.5": ">=3.5.1, <=3.5.19"}
   issue: etcd-io/etcd#19557
-  fails: {step: etcd3 is upgraded, error: too many learner members in cluster, damage: []}
+  fails: {step: etcd3 is upgraded, error: too many learner members in cluster, damage: [crash]}
 tasks:
 - name: init
   timeout: 1m

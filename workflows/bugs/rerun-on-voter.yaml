@@ -18,7 +18,7 @@ cluster:
 knownBad:
 - kubeadm: {"1.33": ">=1.33.8", "1.34": ">=1.34.4, <1.34.10", "1.35": ">=1.35.1, <1.35.7", "1.36": "<1.36.3"}
   issue: kubernetes/kubernetes#138390
-  fails: {step: etcd-join again, error: can only promote a learner member, damage: []}
+  fails: {step: etcd-join again, error: can only promote a learner member}
 tasks:
 - name: init
   timeout: 4m

@@ -15,7 +15,7 @@ load: {off: true}
 knownBad:
 - kubeadm: {"1.36": ">=1.36.0", "1.37": ">=1.37.0", "1.38": ">=1.38.0"}
   issue: no report known
-  fails: {step: the data is gone, error: member, damage: []}
+  fails: {step: the data is gone, error: member}
 tasks:
 - name: init
   timeout: 4m

@@ -13,8 +13,6 @@ cluster:
   kubernetes: "{{ .vars.kubernetes }}"
   controlPlanes: 2
   loadBalancer: false
-# nothing can be written once the quorum is gone: that is what this is about
-invariants: {off: [write-gap, stable-leader]}
 knownBad:
 - kubeadm:
     "1.32": ">=1.32.12"
@@ -24,7 +22,7 @@ knownBad:
     "1.36": "<1.36.7"
     "1.37": "<1.37.3"
   issue: kubernetes/kubernetes#143356
-  fails: {step: etcd has a quorum, error: the member is still in the list, damage: [lost-member]}
+  fails: {step: etcd has a quorum, error: the member is still in the list, damage: [crash, lost-member]}
 tasks:
 - name: init
   timeout: 4m

@@ -12,12 +12,10 @@ cluster:
   kubernetes: "{{ .vars.kubernetes }}"
   controlPlanes: 2
   loadBalancer: false
-# nothing can be written once the quorum is gone: that is what this is about
-invariants: {off: [write-gap, stable-leader]}
 knownBad:
 - kubeadm: {"1.36": ">=1.36.0", "1.37": ">=1.37.0", "1.38": ">=1.38.0"}
   issue: no report known
-  fails: {step: etcd has a quorum, error: the member is still in the list, damage: [lost-member]}
+  fails: {step: etcd has a quorum, error: the member is still in the list, damage: [crash, lost-member]}
 tasks:
 - name: init
   timeout: 4m

@@ -15,8 +15,6 @@ cluster:
   kubernetes: "{{ .vars.kubernetes }}"
   controlPlanes: 3
   loadBalancer: false
-# a script runs the second join, so joinder does not know why a member has no name yet
-invariants: {off: [started]}
 tasks:
 - name: init
   timeout: 4m
@@ -51,6 +49,8 @@ tasks:
       $(cat /root/join) --node-name "$name" --ignore-preflight-errors all
       pod() { kubectl --kubeconfig /etc/kubernetes/admin.conf -n kube-system get pod "kube-apiserver-$name" -o yaml; }
       until pod | grep "advertise-address.endpoint: $(hostname -i):"; do sleep 1; done
+  # a script runs this join, so joinder does not know why its member has no name yet
+  breaks: {nodes: cp3, harm: [unstarted-learner]}
   expect:
     members: {voters: 2, started: 2}
 - name: the old machine is started

@@ -16,8 +16,6 @@ cluster:
   kubernetes: "{{ .vars.kubernetes }}"
   controlPlanes: 2
   loadBalancer: false
-# nothing can be written once the quorum is gone: that is what this is about
-invariants: {off: [cause, write-gap, stable-leader]}
 tasks:
 - name: init
   timeout: 4m
@@ -45,6 +43,8 @@ tasks:
   timeout: 3m
   ignoreError: '{{ eq .vars.reset "at-once" }}'
   reset: {nodes: cp2}
+  # only at once; the next task checks that the other case keeps its quorum
+  breaks: {nodes: cp2, harm: [outage, lost-member]}
 - name: does etcd answer
   timeout: 1m
   exec:

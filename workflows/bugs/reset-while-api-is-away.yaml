@@ -13,8 +13,6 @@ cluster:
   kubernetes: "{{ .vars.kubernetes }}"
   controlPlanes: 2
   loadBalancer: false
-# nothing can be written once the quorum is gone: that is what this is about
-invariants: {off: [write-gap, stable-leader]}
 knownBad:
 - kubeadm:
     "1.29": ">=1.29.0"
@@ -28,7 +26,7 @@ knownBad:
     "1.37": ">=1.37.0"
     "1.38": ">=1.38.0"
   issue: kubernetes/kubeadm#3225
-  fails: {step: etcd has a quorum, error: the member is still in the list, damage: [lost-member]}
+  fails: {step: etcd has a quorum, error: the member is still in the list, damage: [crash, lost-member]}
 tasks:
 - name: init
   timeout: 4m

@@ -76,6 +76,8 @@ tasks:
     output: {contains: [the old IDs]}
 - name: they return again
   heal: again
+  # the old leader expects log entries that the restored member lacks
+  breaks: {nodes: cp1, harm: [crash]}
 - name: it follows their leader
   timeout: 3m
   exec:
@@ -86,6 +88,7 @@ tasks:
       # what follows depends on how much of its log the old leader still has
       sleep 15
       crictl logs "$container" 2>&1 | grep -E 'applied snapshot|^panic' || true
+  breaks: {nodes: cp1, harm: [crash]}
 - name: delete
   force: true
   delete: {}

@@ -18,11 +18,12 @@ cluster:
   etcd: {args: {quota-backend-bytes: 16777216}}
 # a full etcd refuses all writes
 load: {off: true}
+# the alarm lasts until the end
 invariants: {off: [no-alarm]}
 knownBad:
 - kubeadm: {"1.35": ">=1.35.11", "1.36": ">=1.36.7", "1.37": ">=1.37.3", "1.38": ">=1.38.0"}
   issue: kubernetes/kubernetes#143087
-  fails: {step: etcd answers, error: tocommit, damage: []}
+  fails: {step: etcd answers, error: tocommit, damage: [crash]}
 tasks:
 - name: init
   timeout: 4m

@@ -18,7 +18,8 @@ cluster:
   loadBalancer: false
   etcd: {args: {max-learners: 2}}
   timeouts: {etcdAPICall: 45s}
-invariants: {off: [learner-limit, started, cause]}
+# the members disagree about the limit
+invariants: {off: [learner-limit]}
 tasks:
 - name: init
   timeout: 4m
@@ -33,6 +34,7 @@ tasks:
 - name: join
   timeout: 5m
   join: {nodes: secondaries}
+  breaks: {nodes: secondaries, harm: [crash, outage, failed-kubeadm, unstarted-learner]}
   faults:
   - {id: second, on: {phase: kubelet-start, node: cp3}, do: {pause: {what: kubeadm, nodes: cp3}}, until: 4s}
   - {id: learns, on: {call: MemberPromote, node: cp2}, do: {refuse: {times: 20}}}

@@ -14,11 +14,10 @@ cluster:
   loadBalancer: false
   # in place of five minutes
   timeouts: {tlsBootstrap: 45s}
-invariants: {off: [cause]}
 knownBad:
 - kubeadm: {"1.36": ">=1.36.0", "1.37": ">=1.37.0", "1.38": ">=1.38.0"}
   issue: no report known
-  fails: {step: join, error: failed while waiting for TLS bootstrap, residue: voter, damage: []}
+  fails: {step: join, error: failed while waiting for TLS bootstrap, residue: voter}
 tasks:
 - name: init
   timeout: 4m

@@ -19,8 +19,6 @@ cluster:
     version: "{{ .vars.etcd }}"
     # a leader whose followers stand still goes on for 10 s
     args: {max-learners: 2, heartbeat-interval: 1000, election-timeout: 10000}
-# nobody starts the two; their addresses are closed ports, so that etcd's attempts stay in each node
-invariants: {off: [started]}
 tasks:
 - name: init
   timeout: 1m
@@ -47,6 +45,8 @@ tasks:
     - name: two
       ignoreError: true
       exec: {nodes: first, command: [etcdctl, --command-timeout=6s, member, add, two, --learner, "--peer-urls=https://127.0.0.1:2"]}
+  # nobody starts the two; their addresses are closed ports, so that etcd's attempts stay in each node
+  breaks: {nodes: first, harm: [unstarted-learner]}
   expect:
     members: {voters: 3, learners: 1}
 - name: they go on
@@ -55,9 +55,11 @@ tasks:
   description: one of the two is there already
   ignoreError: true
   exec: {nodes: first, command: [etcdctl, --command-timeout=6s, member, add, one, --learner, "--peer-urls=https://127.0.0.1:1"]}
+  breaks: {nodes: first, harm: [unstarted-learner]}
 - name: two again
   ignoreError: true
   exec: {nodes: first, command: [etcdctl, --command-timeout=6s, member, add, two, --learner, "--peer-urls=https://127.0.0.1:2"]}
+  breaks: {nodes: first, harm: [unstarted-learner]}
 - name: both are in
   expect: {members: {voters: 3, learners: 2, started: 3}}
 - name: delete

@@ -19,11 +19,10 @@ matrix:
 cluster:
   name: addon-refused
   kubernetes: "{{ .vars.kubernetes }}"
-invariants: {off: [cause]}
 knownBad:
 - kubeadm: {"1.36": ">=1.36.0", "1.37": ">=1.37.0", "1.38": ">=1.38.0"}
   issue: no report known
-  fails: {step: upgrade, error: phase addon/, damage: []}
+  fails: {step: upgrade, error: phase addon/}
 tasks:
 - name: init
   timeout: 5m

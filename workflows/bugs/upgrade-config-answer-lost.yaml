@@ -14,11 +14,10 @@ matrix:
 cluster:
   name: upgrade-config
   kubernetes: "{{ .vars.kubernetes }}"
-invariants: {off: [cause]}
 knownBad:
 - kubeadm: {"1.36": ">=1.36.0", "1.37": ">=1.37.0", "1.38": ">=1.38.0"}
   issue: no report known
-  fails: {step: upgrade, error: could not download the, damage: []}
+  fails: {step: upgrade, error: could not download the}
 tasks:
 - name: init
   timeout: 5m

@@ -10,11 +10,10 @@ vars: {kubernetes: v1.36}
 cluster:
   name: job-lost
   kubernetes: "{{ .vars.kubernetes }}"
-invariants: {off: [cause]}
 knownBad:
 - kubeadm: {"1.36": ">=1.36.0", "1.37": ">=1.37.0", "1.38": ">=1.38.0"}
   issue: no report known
-  fails: {step: upgrade, error: already exists, damage: []}
+  fails: {step: upgrade, error: already exists}
 tasks:
 - name: init
   timeout: 5m

@@ -17,7 +17,7 @@ load: {off: true}
 knownBad:
 - kubeadm: {"1.36": ">=1.36.0", "1.37": ">=1.37.0", "1.38": ">=1.38.0"}
   issue: no report known
-  fails: {step: the API server is new, error: has gone back, damage: []}
+  fails: {step: the API server is new, error: has gone back}
 tasks:
 - name: init
   timeout: 4m

@@ -12,7 +12,7 @@ cluster:
 knownBad:
 - kubeadm: {"1.36": ">=1.36.0", "1.37": ">=1.37.0", "1.38": ">=1.38.0"}
   issue: no report known
-  fails: {step: upgrade, error: index out of range, damage: []}
+  fails: {step: upgrade, error: index out of range}
 tasks:
 - name: init
   timeout: 5m

@@ -23,17 +23,16 @@ matrix:
 cluster:
   name: upgrade-refused
   kubernetes: "{{ .vars.kubernetes }}"
-invariants: {off: [cause]}
 knownBad:
 - kubeadm: {"1.36": ">=1.36.0", "1.37": ">=1.37.0", "1.38": ">=1.38.0"}
   issue: no report known
-  fails: {step: upgrade, error: refused by joinder's fault, damage: []}
+  fails: {step: upgrade, error: refused by joinder's fault}
 - kubeadm: {"1.36": ">=1.36.0", "1.37": ">=1.37.0", "1.38": ">=1.38.0"}
   issue: no report known
-  fails: {step: upgrade, error: couldn't list all nodes, damage: []}
+  fails: {step: upgrade, error: couldn't list all nodes}
 - kubeadm: {"1.36": ">=1.36.0", "1.37": ">=1.37.0", "1.38": ">=1.38.0"}
   issue: no report known
-  fails: {step: upgrade, error: Unable to fetch cluster version, damage: []}
+  fails: {step: upgrade, error: Unable to fetch cluster version}
 tasks:
 - name: init
   timeout: 5m

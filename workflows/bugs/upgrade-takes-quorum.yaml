@@ -19,7 +19,7 @@ load: {off: true}
 knownBad:
 - kubeadm: {"1.36": ">=1.36.1", "1.37": ">=1.37.0", "1.38": ">=1.38.0"}
   issue: no report known
-  fails: {step: upgrade, error: without a quorum, damage: []}
+  fails: {step: upgrade, error: without a quorum}
 tasks:
 - name: init
   timeout: 4m

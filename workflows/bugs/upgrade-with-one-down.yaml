@@ -21,7 +21,7 @@ cluster:
 knownBad:
 - kubeadm: {"1.31": ">=1.31.0", "1.32": ">=1.32.0", "1.33": "<1.33.12", "1.34": "<1.34.8", "1.35": "<1.35.5", "1.36": "<1.36.1"}
   issue: kubernetes/kubernetes#138403
-  fails: {step: upgrade, error: fatal error, damage: []}
+  fails: {step: upgrade, error: fatal error}
 tasks:
 - name: init
   timeout: 4m

@@ -12,11 +12,10 @@ cluster:
   kubernetes: "{{ .vars.kubernetes }}"
   controlPlanes: 2
   loadBalancer: false
-invariants: {off: [cause]}
 knownBad:
 - kubeadm: {"1.36": ">=1.36.0", "1.37": ">=1.37.0", "1.38": ">=1.38.0"}
   issue: no report known
-  fails: {step: the node is tainted, error: node-role.kubernetes.io/control-plane, damage: []}
+  fails: {step: the node is tainted, error: node-role.kubernetes.io/control-plane}
 tasks:
 - name: init
   timeout: 4m

@@ -10,8 +10,6 @@ cluster:
   name: capi-joining-dies
   controlPlanes: 3
   loadBalancer: true
-# a member that nobody starts is what this is about
-invariants: {off: [started, cause]}
 tasks:
 - name: one
   timeout: 5m
@@ -19,6 +17,7 @@ tasks:
 - name: three
   timeout: 15m
   capi: {replicas: 3, parallel: true, remediateAfter: 20s}
+  breaks: {nodes: secondaries, harm: [failed-kubeadm, unstarted-learner]}
   faults:
   - {id: dies, on: {call: MemberAdd, node: cp2, at: answer}, do: {kill: {what: node, nodes: cp2}}, until: run-end}
   expect:

@@ -16,7 +16,6 @@ cluster:
   kubeadm: |
     kind: ClusterConfiguration
     featureGates: {ControlPlaneKubeletLocalMode: false}
-invariants: {off: [started, cause]}
 tasks:
 - name: one
   timeout: 5m
@@ -24,6 +23,7 @@ tasks:
 - name: three
   timeout: 4m
   capi: {replicas: 3, parallel: "{{ .vars.parallel }}"}
+  breaks: {nodes: secondaries, harm: [failed-kubeadm, unstarted-learner]}
   faults:
   # etcd starts late, as where its image must be pulled first
   - {id: cp2 pulls, on: {call: MemberAdd, node: cp2, at: answer}, do: {pause: {what: kubelet, nodes: cp2}}, until: "{{ .vars.pull }}"}

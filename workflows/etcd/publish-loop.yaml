@@ -6,8 +6,6 @@ summary: After 5000 entries a new member of an idle etcd never serves, and fills
 vars: {etcd: "", entries: 6000}
 # what others write would come as entries behind the snapshot, and change what is seen
 load: {off: true}
-# that it never publishes its name is what is shown
-invariants: {off: [started]}
 cluster:
   etcd: {members: 1, nodes: 2, version: "{{ .vars.etcd }}"}
 tasks:
@@ -23,6 +21,8 @@ tasks:
 - name: start
   timeout: 1m
   member: {start: {node: etcd2}}
+  # it may take long to publish its name
+  breaks: {nodes: etcd2, harm: [unstarted-learner]}
 - name: nobody writes
   description: longer than the publish timeout of 7 s
   wait: {time: 15s}

@@ -17,7 +17,7 @@ cluster:
 knownBad:
 - etcd: {"3.5": ">=3.5.0", "3.6": ">=3.6.0", "3.7": ">=3.7.0", "3.8": ">=3.8.0"}
   issue: etcd-io/etcd#18534
-  fails: {step: serves, error: "time step", damage: []}
+  fails: {step: serves, error: "time step"}
   # before the first compaction nothing is wrong
   strict: false
 tasks:

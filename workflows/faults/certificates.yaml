@@ -15,8 +15,6 @@ cluster:
   controlPlanes: 2
   loadBalancer: false
   timeouts: {etcdAPICall: 20s, tlsBootstrap: 30s}
-# what becomes of the member is what this is about
-invariants: {off: [started, cause, truthful, write-gap, stable-leader]}
 tasks:
 - name: init
   timeout: 4m

@@ -7,8 +7,6 @@ cluster:
   name: disks
   kubernetes: "{{ .vars.kubernetes }}"
   controlPlanes: 1
-# the only member waits for its disk, and may end when it is full
-invariants: {off: [write-gap, stable-leader]}
 tasks:
 - name: init
   timeout: 4m

@@ -26,6 +26,7 @@ tasks:
         sleep 1 # the connection to the second voter must be 5 s old
       done
       exit 1
+  breaks: {nodes: first, harm: [unstarted-learner]}
 - name: the place is taken
   advise: {is: "no", because: of no node of this cluster}
 - name: etcd refuses another
@@ -73,6 +74,7 @@ tasks:
     nodes: first
     script: |
       etcdctl member add other --learner --peer-urls https://192.0.2.2:2380
+  breaks: {nodes: first, harm: [unstarted-learner]}
 - name: delete
   force: true
   delete: {}

@@ -13,7 +13,7 @@ knownBad:
 # the kubelet has the version of kubeadm
 - kubeadm: {"1.36": ">=1.36.0", "1.37": ">=1.37.0"}
   issue: docs/findings/kubelet-csinode-backoff.md
-  fails: {step: join, error: "time span csinode-backoff", damage: []}
+  fails: {step: join, error: "time span csinode-backoff"}
   # so that a kubelet with a fix passes: --kubelet PATH
   strict: false
 tasks:

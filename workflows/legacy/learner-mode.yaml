@@ -14,8 +14,6 @@ cluster:
   kubeadm: |
     kind: ClusterConfiguration
     featureGates: {EtcdLearnerMode: {{ .vars.learnerMode }}}
-# a failed join that leaves a voter is what this is about
-invariants: {off: [truthful]}
 tasks:
 - name: init
   timeout: 4m
@@ -37,6 +35,8 @@ tasks:
   description: kubeadm would wait 2 minutes for a learner, and longer for a voter
   timeout: 5m
   join: {nodes: cp2}
+  # without learner mode
+  breaks: {nodes: cp2, harm: [unstarted-voter]}
   faults:
   - {id: gives-up, on: {after: 1m}, do: {kill: {what: kubeadm, nodes: cp2}}}
   expect:

@@ -6,8 +6,6 @@ cluster:
   name: member-lost
   controlPlanes: 4
   timeouts: {etcdAPICall: 30s, tlsBootstrap: 1m, discovery: 1m}
-# the first attempt has to fail
-invariants: {off: [started, cause]}
 tasks:
 - name: init
   timeout: 4m

@@ -19,8 +19,6 @@ cluster:
         etcdctl() { crictl exec "$(etcd_container)" etcdctl --cacert $pki/ca.crt --cert $pki/server.crt --key $pki/server.key "$@"; }
         flag() { sed -n "s/^ *- --$2=//p" "/etc/kubernetes/manifests/$1.yaml" | tail -n 1; }
         data_dir() { awk '$1 == "path:" {path = $2} /name: etcd-data$/ {found = path} END {print found}' /etc/kubernetes/manifests/etcd.yaml; }
-# joinder does not know that the restored member begins a new cluster
-invariants: {off: [one-cluster, one-leader]}
 tasks:
 - name: init
   timeout: 4m
@@ -157,6 +155,7 @@ tasks:
       systemctl restart kubelet
       crictl --timeout 1m stop $(crictl ps --name '^etcd$' -q)
       until crictl ps | grep ' etcd '; do sleep 1; done
+  breaks: {nodes: cp1, harm: [kill]}
 - name: copy its file
   exec:
     nodes: cp1
@@ -200,6 +199,8 @@ tasks:
       systemctl restart kubelet
       echo "The cluster works again, with one member"
       )
+  # the copied file lacks the last writes, which this member had not applied
+  breaks: {nodes: control-planes, harm: [second-cluster, lost-writes]}
 - name: the cluster has another ID
   exec:
     nodes: cp1

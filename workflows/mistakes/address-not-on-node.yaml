@@ -8,7 +8,7 @@ cluster:
   timeouts: {etcdAPICall: 20s}
   subnet: 10.213.251.0/24
 # joinder knows a member by the address of its node.
-invariants: {off: [initial-cluster, started]}
+invariants: {off: [initial-cluster]}
 tasks:
 - {name: init, timeout: 4m, init: {}}
 - name: join

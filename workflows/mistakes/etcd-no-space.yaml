@@ -8,7 +8,6 @@ cluster:
   etcd:
     args: {quota-backend-bytes: 16777216}
 load: {off: true}
-invariants: {off: [no-alarm]}
 tasks:
 - {name: init, timeout: 4m, init: {}}
 - name: fill it
@@ -18,6 +17,7 @@ tasks:
       export ETCDCTL_CACERT=/etc/kubernetes/pki/etcd/ca.crt ETCDCTL_CERT=/etc/kubernetes/pki/etcd/server.crt
       export ETCDCTL_KEY=/etc/kubernetes/pki/etcd/server.key
       while head -c 1000000 /dev/zero | tr "\0" x | etcdctl put filler; do :; done
+  breaks: {nodes: cp1, harm: [alarm]}
 - name: join
   join: {nodes: cp2}
   expect:

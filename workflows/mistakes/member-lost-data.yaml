@@ -5,7 +5,6 @@ cluster:
   kubernetes: "{{ resolve `default` }}"
   controlPlanes: 3
   endpoint: first-node
-invariants: {off: [started, truthful, write-gap, stable-leader]}
 tasks:
 - {name: init, timeout: 4m, init: {}}
 - {name: second, join: {nodes: cp2}}
@@ -16,6 +15,7 @@ tasks:
     script: |
       kubeadm reset --force --skip-phases=remove-etcd-member
       rm -rf /var/lib/etcd
+  breaks: {nodes: cp3, harm: [kill, outage]}
 - name: its Node is deleted
   exec:
     nodes: cp1
@@ -27,6 +27,8 @@ tasks:
     kubeadm: |
       kind: JoinConfiguration
       timeouts: {tlsBootstrap: 20s, etcdAPICall: 5s}
+  # the leader expects log entries that the member has lost
+  breaks: {nodes: cp3, harm: [crash]}
   expect:
     joins: {cp3: {fails: "failed while waiting for TLS bootstrap"}}
 - {name: clean up, repair: {}}

@@ -17,6 +17,7 @@ tasks:
     nodes: cp2
     command: [kubeadm, reset, --force]
     output: {contains: [Unable to fetch the kubeadm-config ConfigMap]}
+  breaks: {nodes: cp2, harm: [crash, outage, lost-member]}
 - name: the other member cannot become the leader
   wait: {time: 8s}
   expect:

@@ -11,7 +11,8 @@ cluster:
   timeouts: {etcdAPICall: 30s, tlsBootstrap: 1m, discovery: 1m}
 # etcd refuses all writes, with or without a join
 load: {off: true}
-invariants: {failFast: false, off: [started, cause, no-alarm]}
+# the alarm lasts until the end
+invariants: {failFast: false, off: [no-alarm]}
 tasks:
 - name: init
   timeout: 4m

@@ -11,8 +11,6 @@ cluster:
   kubernetes: "{{ .vars.kubernetes }}"
   controlPlanes: '{{ if eq .vars.voters "3" }}4{{ else if eq .vars.voters "4" }}5{{ else }}6{{ end }}'
   timeouts: {etcdAPICall: 30s, tlsBootstrap: 1m, discovery: 1m}
-# a join that has to fail
-invariants: {off: [started, cause]}
 tasks:
 - name: init
   timeout: 4m

@@ -13,8 +13,7 @@ cluster:
   timeouts: {etcdAPICall: 30s, tlsBootstrap: 1m, discovery: 1m}
 # 40 a second make a young log grow by far more than a tenth while the node is reset; without, 9000 entries before hide it
 load: {rate: '{{ if eq .vars.row "own-learner-behind" }}40{{ else }}1{{ end }}'}
-# the learner that is not what the list says is what this is about, and what becomes of the writes
-invariants: {failFast: false, off: [started, cause, truthful, write-gap, stable-leader, learner-flag, same-list]}
+invariants: {failFast: false}
 tasks:
 - name: init
   timeout: 4m
@@ -48,11 +47,14 @@ tasks:
   timeout: 3m
   ignoreError: true
   reset: {nodes: cp4}
+  breaks: {nodes: cp4, harm: [lost-member]}
 - name: time passes
   wait: {time: '{{ if eq .vars.row "own-learner-behind" }}30s{{ else }}1s{{ end }}'}
 - name: join
   timeout: 8m
   join: {nodes: cp4}
+  # etcd may promote the member although it cannot run
+  breaks: {nodes: cp4, harm: [crash, outage, lag]}
   expect:
     joins: oracle
 - name: logs

@@ -9,7 +9,6 @@ cluster:
   kubernetes: "{{ .vars.kubernetes }}"
   controlPlanes: 2
   timeouts: {etcdAPICall: 30s, tlsBootstrap: 1m, discovery: 1m}
-invariants: {off: [started, cause]}
 tasks:
 - name: init
   timeout: 4m

@@ -11,7 +11,7 @@ cluster:
   kubernetes: "{{ .vars.kubernetes }}"
   controlPlanes: 3
   timeouts: {etcdAPICall: 30s, tlsBootstrap: 1m, discovery: 1m}
-invariants: {failFast: false, off: [started, cause, truthful, write-gap, stable-leader, learner-flag, same-list]}
+invariants: {failFast: false}
 tasks:
 - name: init
   timeout: 4m
@@ -26,6 +26,7 @@ tasks:
   exec:
     nodes: cp3
     command: [kubeadm, reset, --force, --cri-socket, "unix:///run/containerd/containerd.sock", --skip-phases=remove-etcd-member]
+  breaks: {nodes: cp3, harm: [kill, outage]}
 - name: its data is gone
   exec: {nodes: cp3, command: [rm, -rf, /var/lib/etcd]}
 - name: its object is gone
@@ -38,11 +39,13 @@ tasks:
   exec:
     nodes: leader
     script: '{{ if eq .vars.leader "new" }}crictl stop "$(crictl ps --name "^etcd$" -q)"{{ else }}true{{ end }}'
+  breaks: {nodes: leader, harm: [kill]}
 - name: it settles
   wait: {time: 40s}
 - name: join
   timeout: 8m
   join: {nodes: cp3}
+  breaks: {nodes: cp3, harm: [crash]}
   expect:
     joins: oracle
 - name: logs

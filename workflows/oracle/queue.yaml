@@ -8,7 +8,6 @@ cluster:
   kubernetes: "{{ .vars.kubernetes }}"
   controlPlanes: 4
   timeouts: {etcdAPICall: 7s, tlsBootstrap: 1m, discovery: 1m}
-invariants: {off: [started, cause]}
 tasks:
 - name: init
   timeout: 4m

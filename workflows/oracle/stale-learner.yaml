@@ -11,8 +11,6 @@ cluster:
   etcd: {args: {max-learners: "{{ .vars.limit }}"}}
   controlPlanes: 3
   timeouts: {etcdAPICall: 30s, tlsBootstrap: 1m, discovery: 1m}
-# that it never starts is what this is about
-invariants: {off: [started, cause]}
 tasks:
 - name: init
   timeout: 4m
@@ -22,6 +20,7 @@ tasks:
     nodes: first
     script: |
       etcdctl member add nobody --learner --peer-urls https://192.0.2.1:2380
+  breaks: {nodes: first, harm: [unstarted-learner]}
 - name: join
   timeout: 6m
   join: {nodes: cp2}

@@ -9,7 +9,6 @@ cluster:
   kubernetes: "{{ .vars.kubernetes }}"
   controlPlanes: '{{ if eq .vars.voters "3" }}4{{ else }}6{{ end }}'
   timeouts: {etcdAPICall: 30s, tlsBootstrap: 1m, discovery: 1m}
-invariants: {off: [started, cause]}
 tasks:
 - name: init
   timeout: 4m

@@ -8,8 +8,6 @@ cluster:
   discovery: token
   etcd:
     args: {quota-backend-bytes: 16777216}
-# the database is filled on purpose
-invariants: {off: [no-alarm, write-gap]}
 tasks:
 - {name: init, timeout: 4m, init: {}}
 - {name: tools, copy: {from: scripts/support/in-nodes/bin, to: "control-planes:/usr/local/"}}
@@ -82,6 +80,7 @@ tasks:
       export ETCDCTL_CACERT=/etc/kubernetes/pki/etcd/ca.crt ETCDCTL_CERT=/etc/kubernetes/pki/etcd/server.crt
       export ETCDCTL_KEY=/etc/kubernetes/pki/etcd/server.key
       while head -c 1000000 /dev/zero | tr "\0" x | etcdctl put filler; do :; done
+  breaks: {nodes: cp1, harm: [alarm]}
 - name: full database, join
   join:
     nodes: cp2

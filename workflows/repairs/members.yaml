@@ -51,6 +51,7 @@ tasks:
       export ETCDCTL_CACERT=/etc/kubernetes/pki/etcd/ca.crt ETCDCTL_CERT=/etc/kubernetes/pki/etcd/server.crt
       export ETCDCTL_KEY=/etc/kubernetes/pki/etcd/server.key
       etcdctl member add gone --learner --peer-urls=https://{{ .cluster.worker1.address }}:2380
+  breaks: {nodes: worker1, harm: [unstarted-learner]}
 - name: abandoned learner, join
   join:
     nodes: cp2

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use super::member_connection::{MemberConnection, MemberError};
 use crate::etcd::EtcdAccess;
 use joinder_model::event::FINAL_READER_NAME;
-use joinder_model::event::write_ids::{REGISTER_COUNT, register_key};
+use joinder_model::event::write_ids::{REGISTER_COUNT, goes_to_register, register_key};
 use joinder_model::event::{CallKind, ClientCall, FinalRead};
 use joinder_system::clock::Stamp;
 
@@ -83,14 +83,15 @@ fn split_numbered_key(key: &str) -> Option<(String, u64)> {
     Some((format!("{folder}/"), name.parse().ok()?))
 }
 
-/// Sorts numbers, and returns the first and last of each range without gaps: `1, 2, 3, 7` gives `(1, 3), (7, 7)`.
+/// Sorts numbers, and returns the first and last of each range without gaps: `1, 2, 3, 7` gives `(1, 3), (7, 7)`. The
+/// number of a write to a register is no gap, so that a healthy run of any length has few ranges.
 fn consecutive_ranges(mut numbers: Vec<u64>) -> Vec<(u64, u64)> {
     numbers.sort_unstable();
 
     let mut ranges: Vec<(u64, u64)> = Vec::new();
     for number in numbers {
         match ranges.last_mut() {
-            Some((_, last)) if *last + 1 == number => *last = number,
+            Some((_, last)) if (*last + 1..number).all(goes_to_register) => *last = number,
             _ => ranges.push((number, number)),
         }
     }
@@ -100,6 +101,16 @@ fn consecutive_ranges(mut numbers: Vec<u64>) -> Vec<(u64, u64)> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_a_missing_unique_key_ends_a_range() {
+        let stored = (1..100_000).filter(|number| !goes_to_register(*number) && *number != 12);
+
+        assert_eq!(
+            consecutive_ranges(stored.collect()),
+            [(1, 11), (13, 99_999)]
+        );
+    }
 
     #[test]
     fn numbers_that_follow_each_other_are_one_range() {

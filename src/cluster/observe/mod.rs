@@ -5,6 +5,8 @@ mod api_clients;
 mod client_supervisor;
 mod data_hashes;
 mod observer;
+mod read_back;
 
 pub use client_supervisor::LoadSettings;
 pub use observer::Observer;
+pub use read_back::{ReadBackError, read_back_writes};

@@ -9,8 +9,7 @@ use tokio::sync::Notify;
 use super::notices::publish_notice;
 use crate::kubeadm::{FailureInspector, Kubeadm};
 use crate::node::{Node, Role, path};
-use crate::observe::{LoadSettings, Observer};
-use joinder_agent::{Call, CallResult};
+use crate::observe::{LoadSettings, Observer, read_back_writes};
 use joinder_model::event::upstream::kubeadm_args::REQUIRED_VERBOSITY;
 use joinder_model::event::{ClusterWatch, Event, Operation, WatchNotice};
 use joinder_model::state::Bus;
@@ -21,15 +20,14 @@ use joinder_system::wait::timeout;
 
 /// A command may delete the cluster at any time, so one read at the end would be too late.
 const READ_BACK_INTERVAL: Duration = Duration::from_secs(10);
-const READ_BACK_TIMEOUT: Duration = Duration::from_secs(10);
 
 pub(super) struct WatchedCluster<'a> {
     pub(super) plan: &'a ClusterWatch,
     pub(super) events: &'a Bus,
     stop: &'a Stop,
     observer: RefCell<Observer>,
-    /// Of joinder's clients, if they run.
-    key_prefix: Option<String>,
+    /// The ID of the run, if joinder's clients run.
+    run_of_clients: Option<String>,
     read_back_request: Notify,
     nodes: RefCell<Vec<Arc<Node>>>,
     /// Including those that are gone.
@@ -44,9 +42,7 @@ impl<'a> WatchedCluster<'a> {
         load: Option<LoadSettings>,
         stop: &'a Stop,
     ) -> Self {
-        let key_prefix = load
-            .as_ref()
-            .map(|load| LoadSettings::key_prefix(&load.run_id));
+        let run_of_clients = load.as_ref().map(|load| load.run_id.clone());
         let mut observer = Observer::start_for_watched_cluster(events);
         if let Some(load) = load {
             observer.start_member_clients(load);
@@ -57,7 +53,7 @@ impl<'a> WatchedCluster<'a> {
             events,
             stop,
             observer: RefCell::new(observer),
-            key_prefix,
+            run_of_clients,
             read_back_request: Notify::new(),
             nodes: RefCell::default(),
             node_count: Cell::new(0),
@@ -140,27 +136,12 @@ impl<'a> WatchedCluster<'a> {
 
     /// Does nothing while no member can be read.
     async fn read_back_writes(&self) {
-        let Some(prefix) = &self.key_prefix else {
+        let Some(run_id) = &self.run_of_clients else {
             return;
         };
-        let mut voters = self.nodes.borrow().clone();
-        self.events.read_state(|state| {
-            let names = state.cluster.answering_voter_nodes();
-            voters.retain(|node| {
-                names.contains(&node.name) && state.cluster.knows_leader(&node.name)
-            });
-        });
-
-        for node in voters {
-            let call = Call::FinalRead {
-                etcd: LoadSettings::etcd_access(&node),
-                prefix: prefix.clone(),
-                node: node.name.clone(),
-            };
-            let reply = node.agent().request(call, READ_BACK_TIMEOUT).await;
-            if let Ok(CallResult::FinalRead { final_read: read }) = reply {
-                return publish_notice(self.events, WatchNotice::WritesReadBack { read });
-            }
+        let nodes = self.nodes.borrow().clone();
+        if let Ok(read) = read_back_writes(&nodes, run_id, self.events).await {
+            self.events.publish(Event::WritesReadBack { read });
         }
     }
 

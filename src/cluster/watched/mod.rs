@@ -4,6 +4,7 @@
 
 mod cluster;
 mod notices;
+mod outage;
 mod visitor;
 mod watcher;
 

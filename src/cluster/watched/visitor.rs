@@ -12,6 +12,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::cluster::WatchedCluster;
 use super::notices::{publish_notice, publish_watch_failure};
+use super::outage::NodeOutage;
 use crate::agent_client::AgentError;
 use crate::inventory::{EXTERNAL_ETCD_ROLE, advertised_address};
 use crate::kubeadm::watch::{EndedRun, KubeadmWatch, WatchEvent, publish_unseen_kubeadm};
@@ -19,14 +20,15 @@ use crate::node::{FileOverrides, Node, NodeError, NodeIdentity, Role, archive_wi
 use joinder_agent::Call;
 use joinder_agent::kubeadm_watch::{KubeadmFiles, UnseenKubeadm, Visit};
 use joinder_containers::engine::{Container, ContainerEngine, EngineError, EngineErrorKind, label};
+use joinder_model::event::WatchNotice;
 use joinder_model::event::upstream::kubeadm_args::KubeadmArgs;
-use joinder_model::event::{Event, NodeChange, WatchNotice};
 use joinder_system::clock::Stamp;
 use joinder_system::secret;
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(30);
 /// After its processes have ended, the engine calls a container "running" for a moment.
 const STATE_POLL_INTERVAL: Duration = Duration::from_millis(500);
+const PAUSE_POLL_INTERVAL: Duration = Duration::from_secs(1);
 const MAX_RECONNECT_ATTEMPTS: u32 = 20;
 /// While kubeadm's real binary is put aside, the script in its place needs the agent.
 const REMOVE_AGENT_SCRIPT: &str = "[ -e /kind/real ] || rm -f /kind/joinder";
@@ -48,6 +50,7 @@ enum AttachError {
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum ContainerState {
     Running,
+    Paused,
     /// Also if the engine does not answer.
     Stopped,
     Deleted,
@@ -58,6 +61,7 @@ struct Visitor<'a> {
     engine: &'a Arc<dyn ContainerEngine>,
     cluster: &'a WatchedCluster<'a>,
     has_lost_agent: Cell<bool>,
+    outage: NodeOutage<'a>,
 }
 
 /// Returns when the node is deleted, or once joinder has left it after `leave`.
@@ -69,6 +73,7 @@ pub(super) async fn visit_node(
     leave: &CancellationToken,
 ) {
     let visitor = Visitor {
+        outage: NodeOutage::new(container.name.clone(), cluster.events),
         container,
         engine,
         cluster,
@@ -101,7 +106,7 @@ impl Visitor<'_> {
                 .run_until_cancelled(self.wait_for_deletion(&node))
                 .await;
             if let Some(time) = deletion {
-                self.cluster.remove_node(&node.name, time);
+                self.report_deletion(&node, time);
             }
             end.cancel();
             deletion
@@ -201,8 +206,11 @@ impl Visitor<'_> {
     async fn finish_visit(&self, node: &Node) {
         let has_own_files = self.lacks_agent() || self.cluster.plan.is_enforced;
         let is_clean = match self.read_state().await {
-            ContainerState::Deleted => return self.cluster.remove_node(&node.name, Stamp::now()),
-            ContainerState::Stopped => false,
+            ContainerState::Deleted => return self.report_deletion(node, Stamp::now()),
+            ContainerState::Stopped | ContainerState::Paused => {
+                self.outage.report_now("is not running", Stamp::now());
+                false
+            }
             ContainerState::Running if self.has_lost_agent.get() => {
                 self.visit_briefly(node).await.is_ok()
             }
@@ -232,35 +240,64 @@ impl Visitor<'_> {
                 ContainerState::Deleted
             }
             Ok(current) if current.is_running() => ContainerState::Running,
+            Ok(current) if current.state == "paused" => ContainerState::Paused,
             Err(error) if error.has_kind(EngineErrorKind::NotFound) => ContainerState::Deleted,
             _ => ContainerState::Stopped,
         }
     }
 
+    async fn read_start_time(&self) -> Option<String> {
+        let inspected = self.engine.inspect_container(&self.container.name).await;
+        inspected.ok()?.started_at
+    }
+
     /// Attaches again after each restart. Returns the time at which the node has stopped for good.
     async fn wait_for_deletion(&self, node: &Node) -> Stamp {
         loop {
-            node.agent().wait_until_lost().await;
-            self.has_lost_agent.set(true);
-
-            // The commands own the node, so the time in which it is stopped is a downtime on purpose.
-            let began = Stamp::now();
-            self.publish_change(NodeChange::EtcdStopped { began });
-            if self.wait_until_attached_or_deleted(node).await == ContainerState::Deleted {
-                return began;
+            let start_time = self.read_start_time().await;
+            let agent = node.agent();
+            tokio::select! {
+                () = agent.wait_until_lost() => self.has_lost_agent.set(true),
+                never = self.follow_pauses() => never,
             }
-            self.publish_change(NodeChange::EtcdStarted);
+
+            let lost = Stamp::now();
+            if self.wait_until_attached_or_deleted(node, lost).await == ContainerState::Deleted {
+                return lost;
+            }
+            // A restart can be over between two polls. An agent that a command has killed is no outage.
+            if self.read_start_time().await != start_time {
+                self.outage.begin(lost);
+            }
+            self.outage.end();
         }
     }
 
-    async fn wait_until_attached_or_deleted(&self, node: &Node) -> ContainerState {
+    /// The agent's connection outlasts a pause.
+    async fn follow_pauses(&self) -> ! {
+        loop {
+            let last_poll = Stamp::now();
+            sleep(PAUSE_POLL_INTERVAL).await;
+            match self.read_state().await {
+                ContainerState::Paused => self.outage.report("is paused", last_poll),
+                ContainerState::Running => self.outage.end(),
+                ContainerState::Stopped | ContainerState::Deleted => {}
+            }
+        }
+    }
+
+    async fn wait_until_attached_or_deleted(&self, node: &Node, lost: Stamp) -> ContainerState {
         let mut attempts_left = MAX_RECONNECT_ATTEMPTS;
         loop {
             sleep(STATE_POLL_INTERVAL).await;
             match self.read_state().await {
                 ContainerState::Deleted => return ContainerState::Deleted,
+                ContainerState::Stopped | ContainerState::Paused => {
+                    self.outage.report("has stopped", lost);
+                    continue;
+                }
                 ContainerState::Running if attempts_left > 0 => attempts_left -= 1,
-                ContainerState::Running | ContainerState::Stopped => continue,
+                ContainerState::Running => continue,
             }
 
             match self.reconnect(node).await {
@@ -271,16 +308,14 @@ impl Visitor<'_> {
         }
     }
 
+    fn report_deletion(&self, node: &Node, time: Stamp) {
+        self.outage.begin_for_good(time);
+        self.cluster.remove_node(&node.name, time);
+    }
+
     async fn reconnect(&self, node: &Node) -> Result<(), AttachError> {
         self.copy_agent_if_missing().await?;
         Ok(node.reconnect(CONNECT_TIMEOUT).await?)
-    }
-
-    fn publish_change(&self, change: NodeChange) {
-        let node = self.container.name.clone();
-        self.cluster
-            .events
-            .publish(Event::NodeChanged { node, change });
     }
 
     async fn follow_kubeadm(&self, watch: KubeadmWatch<'_>, node: &Node, end: &CancellationToken) {

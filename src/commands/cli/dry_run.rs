@@ -326,6 +326,10 @@ fn describe_task_options(task: &Task) -> String {
     if task.ignore_error {
         text += ", its failure ignored";
     }
+    if let Some(breaks) = &task.breaks {
+        let harm: Vec<&str> = breaks.harm.iter().map(|kind| kind.as_str()).collect();
+        let _ = write!(text, ", intends {} on {}", harm.join(" and "), breaks.nodes);
+    }
     if let Some(name) = &task.if_failed {
         let _ = write!(text, ", only if {name:?} has failed");
     }

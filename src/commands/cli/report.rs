@@ -61,7 +61,7 @@ pub(super) fn rebuild_report(run: &Path, verbose: bool) -> CommandResult {
 fn warn_of_changed_verdicts(folder: &Path) -> Result<(), RecordError> {
     let mut replay = Replay::default();
     record::read_events(folder, |entry| {
-        if let Some(difference) = replay.apply(entry) {
+        for difference in replay.apply(entry) {
             stderr::warn(format!("judged again, {difference}"));
         }
     })?;

@@ -15,7 +15,7 @@ use super::symptom::{Severity, Symptom, gist};
 use super::task_log::{RunLog, TaskLog, describe_judgement};
 use super::workflows::TrialTasks;
 use joinder_model::event::cluster_facts::{ETCD, HAS_QUORUM};
-use joinder_model::event::{CheckId, ClusterFacts, DamageKind, ExpectationKey, Judgement, Verdict};
+use joinder_model::event::{CheckId, ClusterFacts, ExpectationKey, Harm, Judgement, Verdict};
 use joinder_tasks::invariant::Invariant;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -98,7 +98,7 @@ impl Judge<'_> {
         for kind in run
             .damage
             .iter()
-            .filter_map(|verdict| DamageKind::shown_by(&verdict.name))
+            .filter_map(|verdict| Harm::shown_by(&verdict.name))
         {
             symptom.add_damage(kind);
         }
@@ -213,7 +213,7 @@ impl Judge<'_> {
             symptom.severity = Severity::LostQuorum;
         }
         for failed in log.with_verdict(Verdict::Fail) {
-            if let Some(kind) = DamageKind::shown_by(&failed.name) {
+            if let Some(kind) = Harm::shown_by(&failed.name) {
                 symptom.add_damage(kind);
             }
         }

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
-use joinder_model::event::DamageKind;
+use joinder_model::event::Harm;
 use joinder_model::text::style::one_line;
 use joinder_tasks::expect::{Difference, describe_differences};
 
@@ -59,14 +59,14 @@ pub(super) struct Symptom {
     pub(super) lacks_retry: bool,
     /// What waiting cannot heal. Journals before joinder 0.6 have only the severity.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
-    pub(super) damage: BTreeSet<DamageKind>,
+    pub(super) damage: BTreeSet<Harm>,
     /// The first thing that has failed, in joinder's words.
     #[serde(rename = "failure")]
     pub(super) failed_check: String,
 }
 
 impl Symptom {
-    pub(super) fn add_damage(&mut self, kind: DamageKind) {
+    pub(super) fn add_damage(&mut self, kind: Harm) {
         self.damage.insert(kind);
         if kind.is_loss_of_data() {
             self.severity = Severity::LostData;

@@ -10,6 +10,7 @@ use joinder_model::event::{
 };
 use joinder_model::state::STARVATION_CHECK;
 use joinder_system::clock::Stamp;
+use joinder_tasks::invariant::Invariant;
 use joinder_tasks::plan::Plan;
 
 const MAX_WARNINGS: usize = 50;
@@ -192,7 +193,8 @@ fn belongs_to_task(judgement: &Judgement) -> bool {
 fn reports_damage_of_run(judgement: &Judgement) -> bool {
     matches!(judgement.name, CheckId::Invariant { .. })
         && judgement.verdict == Verdict::Fail
-        && judgement.damage().is_some()
+        // A crash is only reported when its task has long ended, too.
+        && (judgement.damage().is_some() || judgement.name == Invariant::NoEtcdCrash.check_id())
 }
 
 fn is_inconclusive_invariant(judgement: &Judgement) -> bool {

@@ -78,6 +78,7 @@ mod tests {
 
     use super::*;
     use crate::runner::examples_in_group;
+    use joinder_model::event::Harm;
 
     #[test]
     fn each_known_bug_that_does_damage_is_listed() {
@@ -88,7 +89,7 @@ mod tests {
 
         for file in files {
             let mut bugs = file.contents.plans.iter().flat_map(|plan| &plan.known_bad);
-            if bugs.any(|bug| bug.fails.damage.iter().flatten().next().is_some()) {
+            if bugs.any(|bug| Harm::DAMAGE.into_iter().any(|kind| bug.names_damage(kind))) {
                 let name = file.path.with_extension("");
                 assert!(
                     WORKFLOWS.iter().any(|listed| name.ends_with(listed)),

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use crate::runner::Conclusion;
-use joinder_model::event::DamageKind;
+use joinder_model::event::Harm;
 use joinder_model::ledger::file::{LedgerEntry, Reason};
 use joinder_model::ledger::statistics::{RoundOutcome, count_as_f64};
 use joinder_tasks::invariant::Invariant;
@@ -226,5 +226,5 @@ pub(super) fn find_loss(round: &LedgerEntry) -> Option<RoundFailure<'_>> {
 
 fn shows_damage(reason: &Reason) -> bool {
     let check = reason.check.check_id();
-    check.as_ref().and_then(DamageKind::shown_by).is_some()
+    check.as_ref().and_then(Harm::shown_by).is_some()
 }

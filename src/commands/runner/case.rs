@@ -1,27 +1,24 @@
 //! One case: its tasks in order, then cleanup.
 
-use std::cell::RefCell;
 use std::path::Path;
 use std::time::Duration;
 
 use tokio::task::spawn_blocking;
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 
-use super::case_facts::UnhealedFault;
-use super::decision::{CaseResult, Decision, decide_case};
-use super::declared_outage::DeclaredOutage;
 use super::images::{has_version_from_config_file, version_begins_with};
-use super::invariant_monitor::{InvariantMonitor, invariant_event};
-use super::starvation;
-use super::task::{self, RunningCase, TaskResult, stop_for_cleanup};
+use super::judge::{CaseResult, CustomPrograms, LiveJudge};
+use super::task::{self, TaskResult, stop_for_cleanup};
 use super::watched_cluster::WatchContext;
 use joinder_cluster::{Cluster, read_saved_logs};
 use joinder_model::event::{Event, ExpectationKey, Outcome, Verdict};
 use joinder_model::state::Bus;
 use joinder_system::clock::human_duration;
 use joinder_system::stop::Stop;
-use joinder_tasks::fault::TaskVerdict;
-use joinder_tasks::invariant::{Prober, probe_cluster_at_end, probe_ready_cluster};
+use joinder_tasks::expect::RECOVERY_TIME;
+use joinder_tasks::invariant::{
+    Prober, ReadBack, probe_cluster_at_end, probe_ready_cluster, probe_writes,
+};
 use joinder_tasks::plan::{Plan, Step, Task};
 use joinder_tasks::step::{self, CaseContext, StepError};
 
@@ -37,36 +34,38 @@ pub async fn run_case(
     stop: &Stop,
     retain: bool,
 ) -> CaseResult {
-    let case = RunningCase {
-        known_bad: &plan.known_bad,
-        facts: RefCell::default(),
-    };
     // The tasks get their own stop token, so that a violated invariant can end them but not the
     // cleanup.
     let tasks_stop = stop.child();
-    let invariants = InvariantMonitor::start(plan, &context.events, stop, &tasks_stop);
+    let programs = CustomPrograms::of_case(context);
+    let judge = LiveJudge::start(plan, programs, &context.events, &tasks_stop);
     context.inspects_nodes = plan.invariants.need_inspections();
     for warning in plan.warnings() {
         context.events.warn(warning.clone());
     }
     warn_if_image_has_other_version(plan, context);
-    record_config_adaptation(plan, context, &case);
+    record_config_adaptation(plan, context);
 
     let sequence = TaskSequence {
         plan,
-        case: &case,
-        invariants: &invariants,
+        judge: &judge,
         run_stop: stop,
         tasks_stop: &tasks_stop,
         retain,
         first_failure: None,
         has_installer_failed: false,
-        outage: DeclaredOutage::new(plan),
         has_judged_end: false,
         has_saved_diagnostics: false,
     };
+    let work = Box::pin(run_and_clean_up(sequence, context));
+    judge.record_signal_during(stop, work).await;
+    judge.finish()
+}
+
+async fn run_and_clean_up(sequence: TaskSequence<'_>, context: &mut CaseContext) {
+    let (stop, retain) = (sequence.run_stop, sequence.retain);
     let watch = WatchContext {
-        plan,
+        plan: sequence.plan,
         engine: Some(&context.engine.clone()),
         run_id: &context.run_id.clone(),
         events: &context.events.clone(),
@@ -81,23 +80,15 @@ pub async fn run_case(
             .events
             .warn(format!("the run cannot go on: {reason}"));
     }
-    heal_remaining_faults(context, stop, &case).await;
+    heal_remaining_faults(context, stop).await;
 
-    let mut facts = case.facts.into_inner();
-    // Nodes remain if the workflow has no `delete` task, or if that failed or was skipped.
+    // Nodes remain if the workflow has no `delete` task, or if that failed or was skipped. An event says what is left.
     if !retain && may_have_nodes {
-        facts.has_leftovers = clean_up(context, stop).await.is_err();
+        let _ = clean_up(context, stop).await;
     }
     if let Some(observer) = context.observer.take() {
         observer.stop().await;
     }
-    invariants.finish(&mut facts);
-    context
-        .events
-        .read_state(|state| facts.record_final_state(&state.cluster));
-    facts.record_signal_if_any(stop);
-
-    publish_final_verdicts(decide_case(plan, &facts), &context.events)
 }
 
 /// An image that is named takes precedence over any version, also over one in the name of the case.
@@ -114,8 +105,8 @@ fn warn_if_image_has_other_version(plan: &Plan, context: &CaseContext) {
     }
 }
 
-/// Publishes how the cluster differs from the user's configuration file, and keeps what the result depends on.
-fn record_config_adaptation(plan: &Plan, context: &CaseContext, case: &RunningCase<'_>) {
+/// Publishes how the cluster differs from the user's configuration file.
+fn record_config_adaptation(plan: &Plan, context: &CaseContext) {
     let Some(report) = plan.config.as_ref().filter(|_| plan.creates_nodes()) else {
         return;
     };
@@ -130,8 +121,6 @@ fn record_config_adaptation(plan: &Plan, context: &CaseContext, case: &RunningCa
         adaptation.settings.push("Kubernetes".to_owned());
     }
 
-    let mut facts = case.facts.borrow_mut();
-    facts.missing_files.clone_from(&adaptation.missing_files);
     context.events.publish(Event::ConfigAdapted { adaptation });
 }
 
@@ -144,8 +133,7 @@ struct SequenceEnd {
 #[expect(clippy::struct_excessive_bools, reason = "each is a fact of its own")]
 struct TaskSequence<'a> {
     plan: &'a Plan,
-    case: &'a RunningCase<'a>,
-    invariants: &'a InvariantMonitor,
+    judge: &'a LiveJudge,
     /// Requested by a signal.
     run_stop: &'a Stop,
     /// Requested by a signal, or by a violated invariant.
@@ -156,7 +144,6 @@ struct TaskSequence<'a> {
     first_failure: Option<String>,
     /// Whether a user's command has failed the case. Its error does not show whether it has also destroyed the cluster.
     has_installer_failed: bool,
-    outage: DeclaredOutage<'a>,
     /// Whether `alive-at-end` was judged, and no task has worked on a cluster since. With `--retain`, a cluster outlives its `delete`.
     has_judged_end: bool,
     has_saved_diagnostics: bool,
@@ -171,7 +158,7 @@ impl TaskSequence<'_> {
             // The cluster and its faults can only be judged while their nodes exist.
             if matches!(task.step, Step::Delete(_)) {
                 self.judge_end_of_cluster(context).await;
-                heal_remaining_faults(context, self.run_stop, self.case).await;
+                heal_remaining_faults(context, self.run_stop).await;
             }
 
             let result = self
@@ -179,7 +166,6 @@ impl TaskSequence<'_> {
                 .await;
             may_have_nodes = may_have_nodes_after(task, &result.outcome, may_have_nodes);
             if !matches!(result.outcome, Outcome::Skipped { .. }) {
-                self.outage.record_task(task);
                 self.has_judged_end &= matches!(task.step, Step::Cmd(_) | Step::Export(_));
             }
 
@@ -189,7 +175,7 @@ impl TaskSequence<'_> {
                     .await;
             }
             self.probe_if_nodes_are_ready(task, context).await;
-            self.notice_violation_and_signal(context).await;
+            self.notice_violation(context).await;
         }
 
         self.judge_end_of_cluster(context).await;
@@ -205,10 +191,8 @@ impl TaskSequence<'_> {
 
         let met_expectation = task.with_group_tasks().find_map(|task| {
             let is_met = self
-                .case
-                .facts
-                .borrow()
-                .has_met_expectation(task.index, ExpectationKey::Nodes);
+                .judge
+                .read_facts(|facts| facts.has_met_expectation(task.index, ExpectationKey::Nodes));
             task.expect.nodes.as_ref().filter(|_| is_met)
         });
         if let Some(nodes) = met_expectation {
@@ -216,34 +200,38 @@ impl TaskSequence<'_> {
         }
     }
 
-    /// Tries whether the cluster is alive. A case that has failed, even by a known bug, is exempt, unless an installer has failed it.
+    /// Tries whether the cluster is alive, and reads its writes back. After a failed task, even by a known bug, it need not be alive,
+    /// unless that task is an installer.
     async fn judge_end_of_cluster(&mut self, context: &CaseContext) {
         let Some(cluster) = context.cluster.as_ref().filter(|_| !self.has_judged_end) else {
             return;
         };
         self.has_judged_end = true;
 
-        let failure = self
-            .first_failure
-            .clone()
-            .filter(|_| !self.has_installer_failed);
-        let exemption = failure.or_else(|| {
-            context
-                .events
-                .read_state(|state| self.outage.find_exemption(cluster, &state.cluster))
-        });
-        Box::pin(probe_cluster_at_end(
-            self.prober(context),
-            cluster,
-            exemption,
-        ))
-        .await;
-        self.notice_violation_and_signal(context).await;
+        let failure = self.first_failure.as_deref();
+        let failure = failure.filter(|_| !self.has_installer_failed);
+        let began = Instant::now();
+        Box::pin(probe_cluster_at_end(self.prober(context), cluster, failure)).await;
 
-        // Without `failFast`, a violation has ended no task.
-        if self.invariants.has_violation() {
+        // The failure may be an outage, and only a member that is on its way back is worth waiting for then.
+        let awaits_member = context
+            .events
+            .read_state(|state| state.cluster.awaits_return_of_member());
+        let limit = match failure {
+            Some(_) if !awaits_member => Duration::ZERO,
+            _ => RECOVERY_TIME.saturating_sub(began.elapsed()),
+        };
+        self.read_back(ReadBack::AtEnd { limit }, context).await;
+        self.notice_violation(context).await;
+
+        // Not every violation ends the tasks.
+        if self.judge.has_found_harm() {
             self.save_diagnostics_once(context).await;
         }
+    }
+
+    async fn read_back(&self, occasion: ReadBack, context: &CaseContext) {
+        Box::pin(probe_writes(self.prober(context), occasion)).await;
     }
 
     fn prober<'a>(&'a self, context: &'a CaseContext) -> Prober<'a> {
@@ -255,16 +243,11 @@ impl TaskSequence<'_> {
         }
     }
 
-    async fn notice_violation_and_signal(&mut self, context: &CaseContext) {
-        if let Some(invariant) = self.invariants.fatal_violation() {
+    async fn notice_violation(&mut self, context: &CaseContext) {
+        if let Some(invariant) = self.judge.read_facts(|facts| facts.fatal_violation.clone()) {
             self.skip_later_tasks(format!("{invariant} does not hold"), context)
                 .await;
         }
-        // Note whether Ctrl-C was pressed, so that later failures are put down to it.
-        self.case
-            .facts
-            .borrow_mut()
-            .record_signal_if_any(self.run_stop);
     }
 
     /// Records a failure, even one that is a known bug. At the first one, saves the nodes' logs.
@@ -288,11 +271,22 @@ impl TaskSequence<'_> {
         context: &mut CaseContext,
         earlier_failure: Option<&str>,
     ) -> TaskResult {
-        match self.reason_to_skip(task, context, earlier_failure) {
-            Some(reason) => task::skip_task(task, context, &reason),
-            // Boxed, because the steps' futures are nested almost as deeply as the compiler allows.
-            None => Box::pin(task::run_task(task, context, self.tasks_stop, self.case)).await,
+        if let Some(reason) = self.reason_to_skip(task, context, earlier_failure) {
+            return task::skip_task(task, context, &reason);
         }
+        let events = &context.events;
+        if events.read_state(|state| task.discards_writes(&state.cluster)) {
+            let limit = RECOVERY_TIME;
+            self.read_back(ReadBack::BeforeLoss { limit }, context)
+                .await;
+        }
+
+        // Boxed, because the steps' futures are nested almost as deeply as the compiler allows.
+        let result = Box::pin(task::run_task(task, context, self.tasks_stop, self.judge)).await;
+        if task.changes_members() || result.fails_case || result.has_known_failure {
+            self.read_back(ReadBack::AfterTask, context).await;
+        }
+        result
     }
 
     /// Why a task must be skipped; `None` if it runs. A task with `force: true` also runs after an
@@ -326,11 +320,8 @@ impl TaskSequence<'_> {
         let Some(task) = self.plan.tasks.iter().find(|task| task.name == task_name) else {
             return false;
         };
-        let facts = self.case.facts.borrow();
-        facts
-            .tasks
-            .iter()
-            .any(|ended| ended.index == task.index && ended.step.has_failed())
+        self.judge
+            .read_facts(|facts| facts.has_step_failed(task.index))
     }
 }
 
@@ -378,7 +369,7 @@ fn may_have_nodes_after(task: &Task, outcome: &Outcome, had_nodes: bool) -> bool
 
 /// Ends the faults that `fault` steps have injected and no `heal` step has removed. Then records for each whether it
 /// has had its effect.
-async fn heal_remaining_faults(context: &CaseContext, stop: &Stop, case: &RunningCase<'_>) {
+async fn heal_remaining_faults(context: &CaseContext, stop: &Stop) {
     let healing = context.faults.heal_remaining().await;
     for error in healing.leftovers {
         context.events.warn(format!(
@@ -391,21 +382,12 @@ async fn heal_remaining_faults(context: &CaseContext, stop: &Stop, case: &Runnin
     }
 
     for verdict in healing.verdicts {
-        record_fault_verdict(verdict, case, &context.events);
+        context.events.publish(Event::Judged {
+            task_index: verdict.task_index,
+            task_name: verdict.task_name,
+            judgement: verdict.judgement,
+        });
     }
-}
-
-/// Stores and publishes whether a fault that no `heal` step has removed has had its effect.
-fn record_fault_verdict(verdict: TaskVerdict, case: &RunningCase<'_>, events: &Bus) {
-    case.facts.borrow_mut().unhealed_faults.push(UnhealedFault {
-        task_index: verdict.task_index,
-        judgement: verdict.judgement.clone(),
-    });
-    events.publish(Event::Judged {
-        task_index: verdict.task_index,
-        task_name: verdict.task_name,
-        judgement: verdict.judgement,
-    });
 }
 
 /// Reports broken containers and saves the nodes' logs, before cleanup removes the nodes.
@@ -481,36 +463,4 @@ async fn export_logs(cluster: &Cluster, folder: &Path, events: &Bus, stop: &Stop
 /// Removes the cluster, also after the first Ctrl-C. The error names what could not be removed.
 async fn clean_up(context: &mut CaseContext, stop: &Stop) -> Result<(), StepError> {
     step::delete_cluster(context, &stop_for_cleanup(stop)).await
-}
-
-/// Publishes the verdicts that could only be given at the end of the case: on the invariants, on damage, and on the known bugs
-/// that the workflow expected but that did not occur. Returns the result of the case.
-pub(super) fn publish_final_verdicts(decision: Decision<'_>, events: &Bus) -> CaseResult {
-    for invariant in decision.invariants {
-        events.publish(invariant_event(invariant.judgement));
-    }
-    for damage in decision.damage.unexpected {
-        events.publish(invariant_event(damage.into_judgement()));
-    }
-    for damage in decision.damage.unenforced {
-        events.publish(invariant_event(damage.into_judgement().into_unenforced()));
-    }
-    for warning in decision.damage.warnings {
-        events.warn(warning);
-    }
-    if decision.has_timed_out_by_starvation {
-        let verdict = events.read_state(starvation::inconclusive_verdict);
-        events.publish(invariant_event(verdict));
-    }
-    for verdict in decision.missing_file_verdicts {
-        events.publish(invariant_event(verdict));
-    }
-    for bug in decision.absent_bugs {
-        events.publish(Event::Judged {
-            task_index: bug.task.index,
-            task_name: bug.task.name.clone(),
-            judgement: bug.judgement,
-        });
-    }
-    decision.result
 }

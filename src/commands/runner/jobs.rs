@@ -11,7 +11,7 @@ use std::sync::Arc;
 
 use futures_util::future::join_all;
 
-use super::decision::CaseResult;
+use super::judge::CaseResult;
 use super::kinder_case::is_kinder_workflow;
 use super::merge::own_record_folder;
 use super::recording::Recording;

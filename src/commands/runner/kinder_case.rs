@@ -10,21 +10,16 @@ use std::time::Duration;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
-use super::case::publish_final_verdicts;
-use super::case_facts::{CaseFacts, CustomPrograms, TaskFacts};
-use super::decision::{CaseResult, decide_case};
-use super::invariant_monitor::InvariantMonitor;
+use super::judge::{CaseResult, CustomPrograms, LiveJudge};
 use super::task::{TaskResult, publish_task_end, publish_task_start, stop_for_cleanup};
 use super::watched_cluster::WatchContext;
 use joinder_containers::image::is_executable_file;
 use joinder_model::event::{Event, Outcome};
 use joinder_model::state::Bus;
-use joinder_system::clock::Stamp;
 use joinder_system::env;
 use joinder_system::process::{self, ProcessExit, ProcessResult, Program};
 use joinder_system::secret::Redactor;
 use joinder_system::stop::Stop;
-use joinder_tasks::expect::Assessment;
 use joinder_tasks::plan::{Language, Plan, Step, Task};
 use joinder_tasks::step::Cmd;
 
@@ -46,38 +41,31 @@ pub(super) async fn run_kinder_case(context: &WatchContext<'_>) -> CaseResult {
         events.warn(warning.clone());
     }
 
+    // kinder's files cannot have `failFast`, so no violation requests this stop.
+    let judge = LiveJudge::start(plan, CustomPrograms::default(), events, &stop.child());
     let mut case = KinderCase {
+        judge: &judge,
         env: &plan.env,
         events,
         stop,
         // These tasks clean up, so the first Ctrl-C must not stop them.
         forced_tasks_stop: stop_for_cleanup(stop),
         interruption: None,
-        first_failed_task: None,
         output_readers: JoinSet::new(),
-        facts: CaseFacts::default(),
     };
-    // kinder's files cannot have `failFast`, so no violation requests this stop.
-    let invariants = InvariantMonitor::start(plan, events, stop, &stop.child());
     let run_tasks = async {
         for task in &plan.tasks {
             case.run_or_skip(task).await;
         }
     };
-    context.watch_during(Box::pin(run_tasks)).await;
+    let watched_tasks = context.watch_during(Box::pin(run_tasks));
+    judge.record_signal_during(stop, watched_tasks).await;
 
-    let mut facts = case.facts;
-    invariants.finish(&mut facts);
-    events.read_state(|state| facts.record_final_state(&state.cluster));
-    facts.record_signal_if_any(stop);
-    let checks = publish_final_verdicts(decide_case(plan, &facts), events);
-
-    // A failure takes precedence over a Ctrl-C, which cancels `stop.soft`.
-    let first_failure = case.first_failed_task.or(checks.first_failure);
+    // A failure takes precedence over a Ctrl-C.
+    let result = judge.finish();
     CaseResult {
-        stopped: first_failure.is_none() && stop.soft.is_cancelled(),
-        first_failure,
-        ..checks
+        stopped: result.stopped && result.first_failure.is_none(),
+        ..result
     }
 }
 
@@ -102,6 +90,7 @@ impl Interruption {
 }
 
 struct KinderCase<'a> {
+    judge: &'a LiveJudge,
     env: &'a [(String, String)],
     events: &'a Bus,
     stop: &'a Stop,
@@ -109,10 +98,8 @@ struct KinderCase<'a> {
     /// used to kill another task.
     forced_tasks_stop: Stop,
     interruption: Option<Interruption>,
-    first_failed_task: Option<String>,
     /// These keep reading the output of processes that tasks have left running.
     output_readers: JoinSet<()>,
-    facts: CaseFacts,
 }
 
 impl KinderCase<'_> {
@@ -153,7 +140,7 @@ impl KinderCase<'_> {
     /// failure is remembered, so that the following tasks are skipped.
     async fn run_task(&mut self, task: &Task) {
         publish_task_start(task, self.events);
-        let (began, started) = (Stamp::now(), Instant::now());
+        let started = Instant::now();
         let outcome = match self.resolve_command(task) {
             Ok(command) => self.run_command(task, &command).await,
             Err(error) => Outcome::NotStarted {
@@ -166,22 +153,12 @@ impl KinderCase<'_> {
             self.let_forced_tasks_run_until_third_signal();
         }
 
-        self.facts.tasks.push(TaskFacts {
-            index: task.index,
-            began,
-            step: outcome.clone().into(),
-            running_versions: CustomPrograms::default().builds(None, None),
-            assessment: Some(Assessment::default()),
-            fault_verdicts: Vec::new(),
-        });
-        let result = TaskResult {
-            fails_case: fails_case(&outcome, task.ignore_error),
-            has_known_failure: false,
-            outcome,
-        };
+        let mut result = TaskResult::decide(task, &outcome, self.judge);
+        // kinder reports a task that was stopped as failed, which does not fail the case.
+        result.fails_case |= outcome == Outcome::Stopped;
         publish_task_end(task, &result, started.elapsed(), self.events);
         if result.fails_case {
-            self.record_failure(task, &result.outcome);
+            self.record_failure(&result.outcome);
         }
     }
 
@@ -197,19 +174,13 @@ impl KinderCase<'_> {
 
     /// Records that a task has failed, timed out or was stopped, so that the following tasks are
     /// skipped.
-    fn record_failure(&mut self, task: &Task, outcome: &Outcome) {
+    fn record_failure(&mut self, outcome: &Outcome) {
         let interruption = match outcome {
             Outcome::TimedOut { .. } => Interruption::TimedOut,
             Outcome::Stopped => Interruption::Canceled,
             _ => Interruption::Failed,
         };
         self.record_interruption(interruption);
-
-        // A task that was stopped has not failed; the run's exit code reports the stop.
-        if interruption != Interruption::Canceled {
-            self.first_failed_task
-                .get_or_insert_with(|| task.name.clone());
-        }
     }
 
     /// Turns the task's `cmd` step into a program that can be started. As in a shell, a name
@@ -384,15 +355,5 @@ fn outcome_of_exit(exit: ProcessExit) -> Outcome {
         },
         ProcessExit::NotStarted(reason) => Outcome::NotStarted { reason },
         ProcessExit::Stopped => Outcome::Stopped,
-    }
-}
-
-/// Whether a task with this outcome makes its case fail. As in kinder, `ignoreError` covers only a
-/// non-zero exit code: not a program that could not be started, a timeout or a stop.
-fn fails_case(outcome: &Outcome, ignore_error: bool) -> bool {
-    match outcome {
-        Outcome::Passed | Outcome::Skipped { .. } => false,
-        Outcome::Failed { .. } => !ignore_error,
-        Outcome::NotStarted { .. } | Outcome::TimedOut { .. } | Outcome::Stopped => true,
     }
 }

@@ -6,7 +6,7 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
-use super::decision::CaseResult;
+use super::judge::CaseResult;
 use super::recording::{Recording, recorded_result};
 use super::run::{Run, RunError, RunSummary};
 use super::run_folder::RunFolder;

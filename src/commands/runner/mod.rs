@@ -1,27 +1,22 @@
 //! Runs workflows: loads them, schedules their cases, sets each case up, runs its tasks, and decides whether it has passed.
 //!
-//! `run.rs` runs all cases, `case.rs` one of them, and `task.rs` one task.
+//! `run.rs` runs all cases, `case.rs` one of them, and `task.rs` one task. `judge/` gives the verdicts.
 //! `run_spec.rs` describes the run of one case, and other commands hand that to an executor (`executor.rs`).
 //! `jobs.rs` runs several cases at once, `on_pods.rs` collects them from pods, and `merge.rs` combines their records.
 
 mod case;
-mod case_facts;
 mod case_setup;
 mod child_executor;
 mod cluster_options;
 mod conclusion;
-mod damage;
-mod decided_task;
-mod decision;
-mod declared_outage;
 mod examples;
 mod executor;
 mod existing_cluster;
 mod failed_cases;
 mod frontend;
 mod images;
-mod invariant_monitor;
 mod jobs;
+mod judge;
 mod kinder_case;
 mod load_workflows;
 mod local_executor;
@@ -29,7 +24,6 @@ mod merge;
 mod on_pods;
 mod options;
 mod recording;
-mod replay;
 mod run;
 mod run_files;
 mod run_folder;
@@ -49,9 +43,8 @@ pub use cluster_options::ClusterOptions;
 #[cfg(test)]
 pub(crate) use cluster_options::Connectivity;
 pub use conclusion::ResultCode;
-pub use decision::CaseResult;
 pub use executor::{Executor, OnEvent};
-pub use replay::Replay;
+pub use judge::{CaseResult, Replay};
 pub use run_spec::RunSpec;
 
 pub(crate) use case::run_and_keep_on_success;

@@ -5,7 +5,7 @@ use std::time::Duration;
 use tokio::task::JoinSet;
 
 use super::cluster_options::ClusterOptions;
-use super::decision::CaseResult;
+use super::judge::CaseResult;
 use super::schedule::ScheduledCase;
 use joinder_cluster::ClusterImages;
 use joinder_containers::engine::EngineInfo;
@@ -148,6 +148,7 @@ fn plan_for_record(plan: &Plan, images: &ClusterImages, options: &ClusterOptions
         // This version records all observations that the checks need, so a replay may insist on them. Old releases
         // recorded fewer.
         requires_evidence: true,
+        has_intents: true,
         watch: plan.watch.clone(),
         workflow: plan.workflow.clone(),
         ..options.to_record()

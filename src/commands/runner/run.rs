@@ -9,9 +9,9 @@ use super::case_setup::{
     CasePaths, ConnectedEngine, ContextBuilder, REMOVAL_TIMEOUT, WithNeighbours,
 };
 use super::conclusion::{Conclusion, InconclusivePolicy, ResultCode, decide_exit_code};
-use super::decision::CaseResult;
 use super::examples::plan_file_or_example;
 use super::frontend::Frontend;
+use super::judge::CaseResult;
 use super::kinder_case::{is_kinder_workflow, run_kinder_case};
 use super::options::{FolderLayout, RunOptions};
 use super::recording::{CaseStart, Recording, case_finished_event};

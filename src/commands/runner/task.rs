@@ -1,15 +1,15 @@
 //! One task: its timeout, its step, its judgements and its events; and the tasks of a group.
 
-use std::cell::{Cell, RefCell};
+use std::cell::Cell;
 use std::time::Duration;
 
 use futures_util::future::join_all;
 use tokio::time::{Instant, sleep};
 
-use super::case_facts::{CaseFacts, CustomPrograms, StepResult, TaskFacts};
-use super::decided_task::TaskFailure;
-use super::decision::decide_task;
-use super::task_expectations::{FinishedStep, collect_evidence_before_step, judge_expectations};
+use super::judge::{LiveJudge, StepResult, TaskFailure};
+use super::task_expectations::{
+    FinishedStep, collect_evidence_after_step, collect_evidence_before_step,
+};
 use super::task_faults::{
     StepWithFaults, arm_faults, heal_lasting_fault, inject_lasting_fault, run_with_faults,
 };
@@ -19,7 +19,7 @@ use joinder_system::clock::Stamp;
 use joinder_system::stop::Stop;
 use joinder_system::time_range::TimeRange;
 use joinder_system::wait::extend_by_patience;
-use joinder_tasks::expect::{Assessment, Builds, KnownBad, describe_residues};
+use joinder_tasks::expect::{Assessment, describe_residues};
 use joinder_tasks::fault::{ArmedFaults, FaultManager};
 use joinder_tasks::plan::{Group, Step, Task};
 use joinder_tasks::step::{self, CaseContext, StepError, TaskContext};
@@ -27,13 +27,6 @@ use joinder_tasks::step::{self, CaseContext, StepError, TaskContext};
 /// How long a step may take to end after its timeout or a stop, before it is abandoned. A process on this machine gets 10 s
 /// to end by itself.
 const STEP_GRACE_PERIOD: Duration = Duration::from_secs(15);
-
-/// What the tasks of a case share.
-pub(super) struct RunningCase<'a> {
-    pub(super) known_bad: &'a [KnownBad],
-    /// Each task adds its own.
-    pub(super) facts: RefCell<CaseFacts>,
-}
 
 #[derive(Debug)]
 pub(super) struct TaskResult {
@@ -53,6 +46,16 @@ impl TaskResult {
             has_known_failure: false,
         }
     }
+
+    /// Lets the judge decide a task whose step has ended so, and whose other verdicts are published.
+    pub(super) fn decide(task: &Task, outcome: &Outcome, judge: &LiveJudge) -> Self {
+        let decision = judge.decide_task(task, outcome);
+        Self {
+            outcome: decision.outcome,
+            fails_case: decision.failure == TaskFailure::FailsCase,
+            has_known_failure: matches!(decision.failure, TaskFailure::Known { .. }),
+        }
+    }
 }
 
 /// Runs a top-level task of a workflow, and reports its result.
@@ -63,11 +66,11 @@ pub(super) async fn run_task(
     task: &Task,
     context: &mut CaseContext,
     case_stop: &Stop,
-    case: &RunningCase<'_>,
+    judge: &LiveJudge,
 ) -> TaskResult {
     let task_stop = stop_for_task(task, case_stop);
-    let started = StartedTask::start(task, context, &task_stop, case).await;
-    let armed = match create_nodes_and_arm_faults(task, context, &task_stop, &case.facts).await {
+    let started = StartedTask::start(task, context, &task_stop, judge).await;
+    let armed = match create_nodes_and_arm_faults(task, context, &task_stop, judge).await {
         Ok(armed) => armed,
         Err(error) => return started.finish_without_step(context, error).await,
     };
@@ -79,7 +82,7 @@ pub(super) async fn run_task(
         run_with_faults_and_timeout(task, armed, &fault_manager, &task_stop, async |step_stop| {
             match &task.step {
                 Step::Group(group) => {
-                    let results = run_group(group, context, step_stop, case).await;
+                    let results = run_group(group, context, step_stop, judge).await;
                     group_has_known_failure = results.iter().any(|result| result.has_known_failure);
                     check_group_results(group, &results)
                 }
@@ -118,14 +121,14 @@ async fn create_nodes_and_arm_faults(
     task: &Task,
     context: &mut CaseContext,
     stop: &Stop,
-    facts: &RefCell<CaseFacts>,
+    judge: &LiveJudge,
 ) -> Result<Option<ArmedFaults>, StepError> {
     let needs_nodes = !task.faults.is_empty() || task.watches_calls();
     // Both need running nodes, which these steps would only create later. Nodes that already exist are kept.
     if matches!(task.step, Step::Init(_) | Step::Install(_)) && needs_nodes {
         step::create_cluster(context, stop).await?;
     }
-    arm_faults(task, context, stop, facts).await
+    arm_faults(task, context, stop, judge).await
 }
 
 /// Runs one of the tasks that a group runs at the same time, and reports its result.
@@ -136,11 +139,11 @@ async fn run_task_in_group(
     task: &Task,
     context: &CaseContext,
     group_stop: &Stop,
-    case: &RunningCase<'_>,
+    judge: &LiveJudge,
 ) -> TaskResult {
     let task_stop = stop_for_task(task, group_stop);
-    let started = StartedTask::start(task, context, &task_stop, case).await;
-    let armed = match arm_faults(task, context, &task_stop, &case.facts).await {
+    let started = StartedTask::start(task, context, &task_stop, judge).await;
+    let armed = match arm_faults(task, context, &task_stop, judge).await {
         Ok(armed) => armed,
         Err(error) => return started.finish_without_step(context, error).await,
     };
@@ -178,7 +181,7 @@ async fn run_group(
     group: &Group,
     context: &CaseContext,
     stop: &Stop,
-    case: &RunningCase<'_>,
+    judge: &LiveJudge,
 ) -> Vec<TaskResult> {
     let group_stop = stop.child();
     let running_tasks = group.tasks.iter().map(async |task| {
@@ -186,7 +189,7 @@ async fn run_group(
             return skip_task(task, context, &reason);
         }
 
-        let result = run_task_in_group(task, context, &group_stop, case).await;
+        let result = run_task_in_group(task, context, &group_stop, judge).await;
         if result.fails_case && !group.keep_going {
             group_stop.soft.cancel();
         }
@@ -273,7 +276,7 @@ pub(super) fn publish_task_end(task: &Task, result: &TaskResult, duration: Durat
 struct StartedTask<'a> {
     task: &'a Task,
     stop: &'a Stop,
-    case: &'a RunningCase<'a>,
+    judge: &'a LiveJudge,
     start_time: Stamp,
     /// The same moment by the clock that tests can pause.
     start_instant: Instant,
@@ -287,7 +290,7 @@ impl<'a> StartedTask<'a> {
         task: &'a Task,
         context: &CaseContext,
         stop: &'a Stop,
-        case: &'a RunningCase<'a>,
+        judge: &'a LiveJudge,
     ) -> Self {
         publish_task_start(task, &context.events);
         let evidence_before_step = collect_evidence_before_step(task, context).await;
@@ -295,7 +298,7 @@ impl<'a> StartedTask<'a> {
         Self {
             task,
             stop,
-            case,
+            judge,
             start_time: Stamp::now(),
             // Durations are measured by tokio's clock, which tests can pause.
             start_instant: Instant::now(),
@@ -319,20 +322,14 @@ impl<'a> StartedTask<'a> {
         let task = self.task;
         let step_duration = self.start_instant.elapsed();
 
-        let assessment = self.judge_after_step(context, &ended_step.step).await;
-        if let Some(assessment) = &assessment {
-            self.report_members_left_by_failed_joins(assessment, &context.events);
+        self.collect_evidence(context, &ended_step.step).await;
+        if let Some(assessment) = self.judge.assessment_of(task) {
+            self.report_members_left_by_failed_joins(&assessment, &context.events);
+            self.judge.publish_verdicts(task, &assessment.judgements);
+            self.judge
+                .publish_verdicts(task, &ended_step.fault_verdicts);
         }
-
-        let facts = TaskFacts {
-            index: task.index,
-            began: self.start_time,
-            step: ended_step.step,
-            running_versions: running_builds(context),
-            assessment,
-            fault_verdicts: ended_step.fault_verdicts,
-        };
-        let result = self.decide_and_record(facts, &context.events);
+        let result = TaskResult::decide(task, &ended_step.step.outcome, self.judge);
 
         // The wait for the expectations is part of the task's duration only if its step passed.
         let duration = if result.outcome.passed() {
@@ -355,19 +352,13 @@ impl<'a> StartedTask<'a> {
         }
     }
 
-    /// Records how the task's step has ended, and returns the verdicts on the task's expectations.
-    /// Returns `None` if the task is asked to stop before they are all judged.
-    async fn judge_after_step(
-        &self,
-        context: &CaseContext,
-        step: &StepResult,
-    ) -> Option<Assessment> {
-        if self.stop.soft.is_cancelled() {
-            return None;
-        }
-
+    /// Publishes how the task's step has ended, and the evidence for its expectations, unless the task is asked to stop.
+    async fn collect_evidence(&self, context: &CaseContext, step: &StepResult) {
         let time = TimeRange::new(self.start_time, Stamp::now());
         self.publish_step_end(context, step, time);
+        if self.stop.soft.is_cancelled() {
+            return;
+        }
 
         let is_acceptable =
             step.outcome.passed() || self.task.allows_failed_joins(step.failed_joins);
@@ -376,11 +367,9 @@ impl<'a> StartedTask<'a> {
             failed_unexpectedly: !is_acceptable,
             evidence_before: self.evidence_before_step.clone(),
         };
-        judge_expectations(self.task, context, finished, self.stop).await
+        collect_evidence_after_step(self.task, context, finished, self.stop).await;
     }
 
-    /// Publishes when and how the step has ended, and with which versions, so that the task can be
-    /// judged again from the recorded events.
     fn publish_step_end(&self, context: &CaseContext, step: &StepResult, time: TimeRange) {
         let evidence = Evidence::StepEnded {
             outcome: step.outcome.clone(),
@@ -397,26 +386,6 @@ impl<'a> StartedTask<'a> {
         });
     }
 
-    /// Determines from what has happened in the task (`facts`) whether it fails the case. Publishes the verdict of each
-    /// check, and stores the facts for the result of the case.
-    fn decide_and_record(&self, facts: TaskFacts, events: &Bus) -> TaskResult {
-        let decision = decide_task(self.task, &facts, self.case.known_bad);
-        for judgement in facts.judgements().chain(&decision.known_bug_verdicts) {
-            events.publish(Event::Judged {
-                task_index: self.task.index,
-                task_name: self.task.name.clone(),
-                judgement: judgement.clone(),
-            });
-        }
-        self.case.facts.borrow_mut().tasks.push(facts);
-
-        TaskResult {
-            outcome: decision.outcome,
-            fails_case: decision.failure == TaskFailure::FailsCase,
-            has_known_failure: matches!(decision.failure, TaskFailure::Known { .. }),
-        }
-    }
-
     /// Checks that all etcd voters hold the same data, which any task may have changed.
     ///
     /// This is skipped after a stop, after `delete`, and after `fault`: waiting for members that
@@ -431,17 +400,6 @@ impl<'a> StartedTask<'a> {
             observer.compare_data().await;
         }
     }
-}
-
-/// Identifies the builds of kubeadm and etcd that the cluster runs now: releases, or the user's
-/// own.
-fn running_builds(context: &CaseContext) -> Builds {
-    let is_custom_image = context.images.is_custom_build;
-    let custom_programs = CustomPrograms {
-        kubeadm: is_custom_image || context.overrides.kubeadm.is_some(),
-        etcd: is_custom_image || context.overrides.etcd.is_some(),
-    };
-    custom_programs.builds(context.kubernetes_version(), context.images.etcd.as_deref())
 }
 
 /// Runs a task's step, and turns the way it ends into a result.

@@ -1,11 +1,10 @@
-//! Collects the evidence for a task's expectations, and judges them.
+//! Collects the evidence for a task's expectations. The judge gives the verdicts.
 
-use super::damage::must_keep_all_writes;
 use joinder_model::event::{Event, Evidence};
 use joinder_model::state::Bus;
 use joinder_system::stop::Stop;
 use joinder_system::time_range::TimeRange;
-use joinder_tasks::expect::{Assessment, GatherContext, look_for_lost_writes};
+use joinder_tasks::expect::GatherContext;
 use joinder_tasks::plan::Task;
 use joinder_tasks::step::CaseContext;
 
@@ -36,17 +35,14 @@ pub(super) async fn collect_evidence_before_step(
     collected
 }
 
-/// Judges what the workflow expects of the cluster after a task's step, and returns the verdicts.
-/// Each expectation first gathers its evidence, for which it may wait until the cluster reaches the
-/// expected state. The verdicts are then based on all that was observed so far.
-///
-/// Returns `None` if `stop` has ended such a wait early.
-pub(super) async fn judge_expectations(
+/// Publishes the evidence for what the workflow expects of the cluster after a task's step. Each expectation may wait until the
+/// cluster reaches the expected state. If `stop` ends such a wait early, the task is not judged.
+pub(super) async fn collect_evidence_after_step(
     task: &Task,
     context: &CaseContext,
     step: FinishedStep,
     stop: &Stop,
-) -> Option<Assessment> {
+) {
     let gathering = GatherContext::new(
         context,
         task.index,
@@ -61,22 +57,9 @@ pub(super) async fn judge_expectations(
     let needs_evidence = !task.expect.is_empty() || has_failed || has_failed_joins(&gathering);
     if needs_evidence {
         gather_evidence(task, &gathering, &context.events).await;
+        gathering.gather_results_of_joins().await;
     }
-
-    if has_failed {
-        look_for_lost_writes(&gathering).await;
-    } else if must_keep_all_writes(task) {
-        let search = look_for_lost_writes(&gathering);
-        stop.soft.run_until_cancelled(search).await;
-    }
-
-    if !needs_evidence {
-        return Some(gathering.read_current(|observed| task.expect.assess(observed)));
-    }
-    // Unlike `read_current`, this gives `None` if a wait was cut short.
-    gathering
-        .finish(|observed| task.expect.assess(observed))
-        .await
+    gathering.finish();
 }
 
 fn has_failed_joins(gathering: &GatherContext<'_>) -> bool {

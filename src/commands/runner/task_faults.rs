@@ -1,10 +1,8 @@
 //! Runs a step with its faults: they are armed before it and healed after it, even if it fails, is stopped or times out.
 
-use std::cell::RefCell;
-
 use tokio::sync::mpsc::UnboundedReceiver;
 
-use super::case_facts::{CaseFacts, StepResult};
+use super::judge::{LiveJudge, StepResult};
 use joinder_model::event::{Event, EventRecord, FaultStatus, Judgement, Outcome};
 use joinder_system::stop::Stop;
 use joinder_tasks::fault::{
@@ -34,7 +32,7 @@ pub(super) async fn arm_faults(
     task: &Task,
     context: &CaseContext,
     stop: &Stop,
-    facts: &RefCell<CaseFacts>,
+    judge: &LiveJudge,
 ) -> Result<Option<ArmedFaults>, StepError> {
     let watches_calls = task.watches_calls();
     if task.faults.is_empty() && !watches_calls {
@@ -42,7 +40,9 @@ pub(super) async fn arm_faults(
     }
 
     let clusters = fault_clusters(context)?;
-    let faults = remaining_faults(&task.faults, |id| facts.borrow().has_proof_of_fault(id));
+    let faults = remaining_faults(&task.faults, |id| {
+        judge.read_facts(|facts| facts.has_proof_of_fault(id))
+    });
     // Only the second Ctrl-C (`stop.hard`) interrupts the setup.
     let armed = context
         .faults

@@ -136,6 +136,8 @@ pub struct Container {
     pub state: String,
     /// Only known if it has exited and the engine was asked for this container alone.
     pub exit_code: Option<i64>,
+    /// When it was last started, in the engine's words. Only known if the engine was asked for this container alone.
+    pub started_at: Option<String>,
     /// Address in the first network that has one.
     pub address: Option<Ipv4Addr>,
     /// Host ports by container port.

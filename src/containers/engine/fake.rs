@@ -612,6 +612,7 @@ impl FakeContainer {
             labels: spec.labels,
             image: spec.image,
             state: "created".into(),
+            started_at: None,
             exit_code: None,
             address: spec.network.as_ref().map(|attachment| attachment.address),
             ports: spec.ports,

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{EtcdLogMessage, MemberId};
+use super::{EtcdLogMessage, MemberId, ProcessEnd};
 
 /// Something that happened in a node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -15,6 +15,10 @@ pub enum Notice {
         /// How often it has started since the agent has been watching.
         #[serde(rename = "times")]
         start_count: u32,
+    },
+    /// The process of etcd has ended, and the node still runs.
+    EtcdEnded {
+        end: ProcessEnd,
     },
     /// The kubelet requested its certificate, or was refused.
     CertificateRequest {

@@ -57,6 +57,9 @@ pub struct CasePlan {
     /// may as well have had nothing to judge.
     #[serde(default)]
     pub requires_evidence: bool,
+    /// Whether its steps and faults publish their intents, and its nodes report how etcd ends. Not in records before joinder 0.8.
+    #[serde(default)]
+    pub has_intents: bool,
     /// The cluster that its commands create, if joinder watches one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub watch: Option<ClusterWatch>,
@@ -115,6 +118,8 @@ pub struct TaskPlan {
     pub timeout: Duration,
     /// Whether it runs even after a failure or a stop.
     pub force: bool,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub ignore_error: bool,
     #[serde(default)]
     pub role: TaskRole,
     #[serde(default)]

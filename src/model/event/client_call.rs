@@ -68,7 +68,8 @@ pub enum CallOutcome {
 pub struct FinalRead {
     /// When the read began: all writes acknowledged before then must be included.
     pub began: Stamp,
-    /// The numbers of the writes to unique keys that were found, as inclusive ranges, by key prefix.
+    /// The numbers of the writes to unique keys that were found, as inclusive ranges, by key prefix. A range may span the numbers of
+    /// writes to registers.
     #[serde(rename = "own")]
     pub unique_keys: BTreeMap<String, Vec<(u64, u64)>>,
     /// A read of each register.

@@ -33,7 +33,7 @@ pub enum WatchNotice {
         /// Empty if only its effects were seen.
         argv: Vec<String>,
     },
-    /// What etcd has of the writes of joinder's clients.
+    /// Only in old records, for [`super::Event::WritesReadBack`].
     WritesReadBack { read: FinalRead },
     /// Some or all of the cluster is not watched.
     Failed { reason: String },

@@ -27,7 +27,7 @@ pub enum Evidence {
         #[serde(rename = "before")]
         preconditions: Collected<JoinPreconditions>,
     },
-    /// The step has ended. Not published if the run was stopped, and then nothing is judged.
+    /// The step has ended.
     #[serde(rename = "step")]
     StepEnded {
         /// How it ended, before anything was judged.
@@ -46,7 +46,7 @@ pub enum Evidence {
         began: Stamp,
         ended: Stamp,
     },
-    /// What happens up to this time belongs to the task.
+    /// What happens up to this time belongs to the task. Not published if the run was stopped, and then nothing is judged.
     Window {
         /// The only expectation that this applies to, `promotion` or `leader`; `None` for all others.
         #[serde(rename = "only")]

@@ -22,18 +22,9 @@ pub enum FaultStatus {
         trigger: String,
         /// When the injection began.
         began: Stamp,
-        /// Nodes whose members cannot serve because of it.
-        #[serde(default, skip_serializing_if = "Vec::is_empty")]
-        #[serde(rename = "down")]
-        down_nodes: Vec<String>,
-        /// If false, the members of those nodes recover by themselves.
-        #[serde(default)]
-        #[serde(rename = "lasts")]
-        lasts_until_healed: bool,
-        /// Whether it stops processes or disturbs the network. Other faults change files, or only kubeadm's calls.
-        #[serde(default)]
-        interrupts: bool,
-        /// Whether it affects Cluster API's manager, and so does not count as a disturbance of the tested cluster.
+        #[serde(flatten)]
+        old_intent: OldFaultIntent,
+        /// Whether it affects Cluster API's manager, and so is never active in the tested cluster.
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         in_management_cluster: bool,
     },
@@ -55,6 +46,21 @@ pub enum FaultStatus {
         #[serde(rename = "why")]
         reason: String,
     },
+}
+
+/// What a record without intents says about the harm of a fault.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct OldFaultIntent {
+    /// Nodes whose members cannot serve because of it.
+    #[serde(rename = "down", skip_serializing_if = "Vec::is_empty")]
+    pub down_nodes: Vec<String>,
+    /// If false, the members of those nodes recover by themselves.
+    #[serde(rename = "lasts", skip_serializing_if = "Option::is_none")]
+    pub lasts_until_healed: Option<bool>,
+    /// Whether it stops processes or disturbs the network.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub interrupts: Option<bool>,
 }
 
 /// A call from a node's kubeadm to an etcd member or an API server, as seen by the proxy between them.

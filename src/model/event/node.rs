@@ -43,12 +43,12 @@ pub enum NodeChange {
         #[serde(rename = "why")]
         reason: String,
     },
-    /// The workflow stops the node's etcd member.
+    /// A step stops the node's etcd member. Only in old records, which have no intents.
     EtcdStopped {
         /// When stopping it began.
         began: Stamp,
     },
-    /// The workflow starts the member again.
+    /// A step starts it again. Only in old records.
     EtcdStarted,
     /// The node leaves the cluster, and its container is removed.
     Removed,

@@ -3,7 +3,7 @@
 
 use serde::{Deserialize, Deserializer};
 
-use super::{CheckId, DamageKind, Judgement, StepFailure, Verdict};
+use super::{CheckId, Harm, Judgement, StepFailure, Verdict};
 
 /// Separates what a violated invariant has seen from the way to accept that.
 const ADVICE_INTRODUCTION: &str = ". If that is intended, ";
@@ -142,12 +142,12 @@ fn describe_damage(judgement: &Judgement) -> Option<String> {
     let actual = &judgement.actual;
     match (judgement.damage()?, &judgement.nodes[..]) {
         // The rest lists keys of joinder's own clients.
-        (DamageKind::LostWrites, _) => actual.split([':', ';']).next().map(str::to_owned),
-        (DamageKind::SecondCluster, [first, second, ..]) => Some(format!(
+        (Harm::LostWrites, _) => actual.split([':', ';']).next().map(str::to_owned),
+        (Harm::SecondCluster, [first, second, ..]) => Some(format!(
             "{first} and {second} are in different etcd clusters\n{}",
             actual.replace("; ", "\n")
         )),
-        (DamageKind::SecondCluster, _) => Some("the cluster was replaced".to_owned()),
+        (Harm::SecondCluster, _) => Some("the cluster was replaced".to_owned()),
         _ => None,
     }
 }

@@ -9,9 +9,9 @@ use super::failure::{FailureFacts, InstallerMistake, UnavailableComponent};
 use super::upstream::kubeadm_args::KubeadmArgs;
 use super::{
     CasePlan, CheckId, ClientCall, Collected, ConfigAdaptation, EtcdMetrics, EtcdSample, Evidence,
-    FaultStatus, Inspection, Judgement, KubeadmCall, MemberId, NodeChange, Notice, Operation,
-    Outcome, ProbeResult, RefusedTraffic, ResourceUsage, Role, SavedLogs, SpanKind, TaskPlan,
-    ThrottlingQuota, WatchNotice,
+    FaultStatus, FinalRead, Harm, Inspection, IntentSource, Judgement, KubeadmCall, MemberId,
+    NodeChange, Notice, Operation, Outcome, ProbeResult, RefusedTraffic, ResourceUsage, Role,
+    SavedLogs, SpanKind, TaskPlan, ThrottlingQuota, WatchNotice,
 };
 use joinder_system::clock::Stamp;
 
@@ -188,6 +188,29 @@ pub enum Event {
         #[serde(flatten)]
         change: NodeChange,
     },
+    /// The workflow intends these kinds of harm to these nodes.
+    IntentBegan {
+        source: IntentSource,
+        nodes: Vec<String>,
+        harm: Vec<Harm>,
+        began: Stamp,
+    },
+    /// The source does no more harm. What it has done may last until the nodes work again.
+    IntentEnded {
+        source: IntentSource,
+        /// `None` for all of its nodes.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        node: Option<String>,
+        /// Whether it was meant to put another etcd cluster in place of the old one.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        begins_cluster: bool,
+    },
+    /// What etcd has of the writes of joinder's clients.
+    WritesReadBack {
+        read: FinalRead,
+    },
+    /// A signal such as Ctrl-C has asked the case to stop.
+    StopRequested,
     /// News of a cluster that commands create.
     Watched {
         #[serde(flatten)]
@@ -439,7 +462,23 @@ impl Event {
             | Self::Watched {
                 notice: WatchNotice::Attached { .. },
             } => true,
+            Self::IntentEnded { begins_cluster, .. } => *begins_cluster,
             _ => false,
+        }
+    }
+
+    /// What it shows of the writes of joinder's clients, whoever has read them back.
+    pub fn writes_read_back(&self) -> Option<&FinalRead> {
+        match self {
+            Self::WritesReadBack { read }
+            | Self::Evidence {
+                evidence: Evidence::FinalRead { read: Ok(read) },
+                ..
+            }
+            | Self::Watched {
+                notice: WatchNotice::WritesReadBack { read },
+            } => Some(read),
+            _ => None,
         }
     }
 }

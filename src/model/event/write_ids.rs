@@ -63,7 +63,7 @@ impl<'a> UniqueKey<'a> {
 /// a register, one of a few keys that all clients overwrite. There the value encodes both `number` and `writer`, so
 /// that [`origin_of`] can tell which write a reader has seen.
 pub fn plan_write(node: &str, writer: u64, number: u64) -> PlannedWrite {
-    if number.is_multiple_of(REGISTER_WRITE_INTERVAL) {
+    if goes_to_register(number) {
         PlannedWrite {
             // `register_key` wraps around, so the registers take turns.
             key: register_key(number / REGISTER_WRITE_INTERVAL),
@@ -75,6 +75,17 @@ pub fn plan_write(node: &str, writer: u64, number: u64) -> PlannedWrite {
             value: number,
         }
     }
+}
+
+/// Whether the write with this number has no unique key.
+pub fn goes_to_register(number: u64) -> bool {
+    number.is_multiple_of(REGISTER_WRITE_INTERVAL)
+}
+
+/// The node whose writer has the unique keys with this prefix.
+pub fn node_of_prefix(prefix: &str) -> &str {
+    let node = prefix.strip_prefix(UNIQUE_KEY_PREFIX).unwrap_or(prefix);
+    node.trim_end_matches('/')
 }
 
 /// The key of a register; `index` is taken modulo the number of registers.

@@ -8,8 +8,8 @@ use super::join_tracker::FinishedJoin;
 use super::kubeadm_run::{AnnouncedPhase, KubeadmRun, UnseenKubeadm, name_command};
 use super::member_tracking::SAMPLE_INTERVAL;
 use super::{
-    ClusterState, Downtime, JoinSpan, LeaderTerm, NodeMilestone, Observation, OperationRecord,
-    RecordedSpan, learner_slot,
+    ClusterState, JoinSpan, LeaderTerm, NodeMilestone, Observation, OperationRecord, RecordedSpan,
+    learner_slot,
 };
 use crate::event::upstream::kubeadm_args::KubeadmArgs;
 use crate::event::{
@@ -31,6 +31,7 @@ impl ClusterState {
         self.apply_node_event(entry);
         self.apply_kubeadm_event(entry);
         let mut derived_events = self.apply_etcd_event(entry);
+        self.track_intents(entry);
         self.track_member_damage(entry);
         self.track_coverage(entry);
         if let Event::EtcdSampled { node, .. } = &entry.event {
@@ -77,7 +78,6 @@ impl ClusterState {
             } => {
                 self.first_control_plane = Some(Arc::new(inspection.clone()));
             }
-            Event::Restored {} => self.record_restore(),
             Event::ClientCallFinished { call } => self.record_client_call(entry.seq, call),
             Event::FaultChanged {
                 task_index,
@@ -107,6 +107,7 @@ impl ClusterState {
             } => {
                 let node_state = self.node_mut(node);
                 node_state.replace_container(*address, entry.time);
+                node_state.role = *role;
                 node_state.has_member = role.is_some_and(Role::has_member);
             }
             Event::NodeChanged { node, change } => self.apply_node_change(node, change),
@@ -326,16 +327,6 @@ impl ClusterState {
         }
     }
 
-    /// Records that etcd was reset to the last backup, which undoes what joinder's clients have written since that backup began.
-    fn record_restore(&mut self) {
-        let last_backup = self
-            .operations
-            .iter()
-            .rfind(|record| record.operation == Operation::Backup);
-        let backup_began = last_backup.map_or(self.now, |backup| backup.began);
-        self.client_history.record_restore(backup_began, self.now);
-    }
-
     /// Adds a finished call of one of joinder's own clients to the history of all calls and to the client's statistics. A write also
     /// counts for the longest time without an acknowledged write.
     fn record_client_call(&mut self, seq: u64, call: &ClientCall) {
@@ -358,83 +349,20 @@ impl ClusterState {
         self.faults
             .record_status(fault, description, status, self.now);
         self.track_active_faults(&fault.id, status);
-        self.track_fault_downtimes(fault, status);
     }
 
-    /// Keeps track of which injected faults are in effect. A fault is `Triggered` when it is injected, `Confirmed` when
-    /// its effect has been seen, and `Healed` when it is undone. Each of these counts as a disturbance of etcd, unless the fault is
-    /// in the management cluster.
-    ///
-    /// Faults that stop processes or disturb the network are also kept in `interrupting_faults`, because only they
-    /// excuse a member that does not answer. `interrupted_until` is when the last of those was healed.
     fn track_active_faults(&mut self, id: &str, status: &FaultStatus) {
         match status {
             FaultStatus::Triggered {
-                in_management_cluster: true,
+                in_management_cluster: false,
                 ..
-            } => {
-                self.management_faults.insert(id.to_owned());
-            }
-            FaultStatus::Triggered { interrupts, .. } => {
-                self.management_faults.remove(id);
-                self.active_faults.insert(id.to_owned());
-                if *interrupts {
-                    self.interrupting_faults.insert(id.to_owned());
-                }
-                self.last_disturbance_at = Some(self.now);
-            }
-            _ if self.management_faults.contains(id) => {}
-            FaultStatus::Confirmed { .. } => {
-                self.active_faults.insert(id.to_owned());
-                self.last_disturbance_at = Some(self.now);
-            }
-            FaultStatus::Healed => {
-                self.active_faults.remove(id);
-                let was_interrupting = self.interrupting_faults.remove(id);
-                if was_interrupting {
-                    self.interrupted_until = Some(self.now);
-                }
-                self.last_disturbance_at = Some(self.now);
-            }
-            _ => {}
-        }
+            } => self.active_faults.insert(id.to_owned()),
+            FaultStatus::Healed => self.active_faults.remove(id),
+            _ => return,
+        };
     }
 
-    /// Begins a downtime for each member that a fault takes down, and records from when the member is free to come
-    /// back.
-    fn track_fault_downtimes(&mut self, fault: &FaultKey, status: &FaultStatus) {
-        match status {
-            FaultStatus::Triggered {
-                began,
-                down_nodes,
-                lasts_until_healed,
-                ..
-            } => {
-                for node in down_nodes {
-                    let mut downtime = Downtime::caused_by_fault(node, *began, fault);
-                    // after a kill, for example, nothing keeps the member from restarting
-                    let may_return_at_once = !lasts_until_healed;
-                    if may_return_at_once {
-                        downtime.release(self.now);
-                    }
-                    self.downtimes.push(downtime);
-                }
-            }
-            FaultStatus::Healed => self.release_members_held_by(fault),
-            _ => {}
-        }
-    }
-
-    /// Records that a healed fault no longer keeps any member down.
-    fn release_members_held_by(&mut self, fault: &FaultKey) {
-        for downtime in &mut self.downtimes {
-            if downtime.fault.as_ref() == Some(fault) {
-                downtime.release(self.now);
-            }
-        }
-    }
-
-    /// Records that a node was lost or removed, or that a step of the workflow has stopped or started its etcd.
+    /// Records that a node was lost or removed.
     fn apply_node_change(&mut self, node: &str, change: &NodeChange) {
         match change {
             NodeChange::AgentLost { reason } => self.mark_lost(node, reason),
@@ -442,20 +370,7 @@ impl ClusterState {
                 self.measurements.forget_latest_usage(node);
                 self.node_mut(node).mark_removed();
             }
-            NodeChange::EtcdStopped { began } => {
-                self.downtimes.push(Downtime::caused_by_step(node, *began));
-            }
-            NodeChange::EtcdStarted => self.record_etcd_start(node),
-        }
-    }
-
-    /// Records that a step has started the member on `node` again. A fault may still keep the member down.
-    fn record_etcd_start(&mut self, node: &str) {
-        for downtime in &mut self.downtimes {
-            let was_stopped_by_step = downtime.fault.is_none();
-            if downtime.node == node && was_stopped_by_step {
-                downtime.release(self.now);
-            }
+            NodeChange::EtcdStopped { .. } | NodeChange::EtcdStarted => {}
         }
     }
 
@@ -466,15 +381,8 @@ impl ClusterState {
                 self.node_mut(node).record_etcd_log(*message, time);
             }
             Notice::MirrorPodTimeout => self.node_mut(node).mirror_pod_timeouts.push(time),
-            Notice::ProcessStarted {
-                component,
-                start_count,
-            } if component == "etcd" => {
+            Notice::ProcessStarted { component, .. } if component == "etcd" => {
                 self.node_mut(node).etcd_started = Some(time);
-                let is_restart = *start_count > 1;
-                if is_restart {
-                    self.last_disturbance_at = Some(time);
-                }
             }
             _ => {}
         }
@@ -490,7 +398,7 @@ impl ClusterState {
         match run.command.as_str() {
             "join" => self.join_count += 1,
             // a reset disturbs etcd, because it removes the node's member
-            "reset" => self.last_disturbance_at = Some(self.now),
+            "reset" => self.last_change_of_members = Some(self.now),
             _ => {}
         }
         self.node_mut(node).record_kubeadm_start(run, seq);
@@ -502,7 +410,7 @@ impl ClusterState {
             self.join_count += 1;
             self.node_mut(node).has_unrecorded_join = true;
         } else if args.is_reset() {
-            self.last_disturbance_at = Some(self.now);
+            self.last_change_of_members = Some(self.now);
             self.node_mut(node).has_unrecorded_join = false;
         }
     }
@@ -544,7 +452,7 @@ impl ClusterState {
         node_state.record_sample(sample, seq);
 
         if stopped_or_resumed {
-            self.last_disturbance_at = Some(sample.observed_at);
+            self.last_change_of_members = Some(sample.observed_at);
         }
     }
 
@@ -562,7 +470,7 @@ impl ClusterState {
 
         // the voter has disturbed etcd up to this moment
         if had_unstarted_voter && !self.has_unstarted_voter {
-            self.last_disturbance_at = Some(observed_at);
+            self.last_change_of_members = Some(observed_at);
         }
     }
 }

@@ -6,7 +6,10 @@ use std::collections::BTreeSet;
 use super::ClusterState;
 use crate::event::upstream::kubeadm::failed_phase;
 use crate::event::upstream::kubeadm_args::KubeadmArgs;
-use crate::event::{Event, EventRecord, FaultStatus, MemberId, MemberMilestone, NodeChange};
+use crate::event::{
+    Event, EventRecord, FaultStatus, Harm, IntentSource, MemberId, MemberMilestone, NodeChange,
+    Notice, ProcessEnd,
+};
 use joinder_system::clock::Stamp;
 
 /// Of each list, the older half is dropped at this length.
@@ -75,6 +78,9 @@ pub enum ChangeKind {
     EtcdRespondsAgain,
     EtcdStoppedByStep,
     EtcdStartedByStep,
+    /// The container engine has stopped or paused a node of a cluster that commands create.
+    NodeStopped,
+    EtcdEnded(ProcessEnd),
     NodeRemoved,
     BackupRestored,
 }
@@ -151,6 +157,7 @@ impl CaseHistory {
 
     /// `cluster` must already include the event.
     pub(super) fn record(&mut self, entry: &EventRecord, cluster: &ClusterState) {
+        self.record_stop_or_start(entry, cluster);
         match &entry.event {
             Event::KubeadmStarted { node, pid, argv } => {
                 let voters = cluster.voter_nodes();
@@ -210,23 +217,6 @@ impl CaseHistory {
             }
             Event::NodeChanged {
                 node,
-                change: NodeChange::EtcdStopped { began },
-            } if has_member(node, cluster) => {
-                self.add_change(*began, entry.seq, Some(node), ChangeKind::EtcdStoppedByStep);
-            }
-            Event::NodeChanged {
-                node,
-                change: NodeChange::EtcdStarted,
-            } => {
-                self.add_change(
-                    entry.time,
-                    entry.seq,
-                    Some(node),
-                    ChangeKind::EtcdStartedByStep,
-                );
-            }
-            Event::NodeChanged {
-                node,
                 change: NodeChange::Removed,
             } => {
                 self.add_change(entry.time, entry.seq, Some(node), ChangeKind::NodeRemoved);
@@ -242,6 +232,57 @@ impl CaseHistory {
         }
         if entry.event.begins_cluster() {
             self.last_leader = None;
+        }
+    }
+
+    fn record_stop_or_start(&mut self, entry: &EventRecord, cluster: &ClusterState) {
+        match &entry.event {
+            Event::NodeChanged {
+                node,
+                change: NodeChange::EtcdStopped { began },
+            } if has_member(node, cluster) => {
+                self.add_change(*began, entry.seq, Some(node), ChangeKind::EtcdStoppedByStep);
+            }
+            Event::IntentBegan {
+                source,
+                nodes,
+                harm,
+                began,
+            } if harm.contains(&Harm::Outage) => {
+                let kind = match source {
+                    IntentSource::Step => ChangeKind::EtcdStoppedByStep,
+                    IntentSource::Engine => ChangeKind::NodeStopped,
+                    _ => return,
+                };
+                for node in nodes.iter().filter(|node| has_member(node, cluster)) {
+                    self.add_change(*began, entry.seq, Some(node), kind.clone());
+                }
+            }
+            Event::Noticed {
+                node,
+                observed_at,
+                notice: Notice::EtcdEnded { end },
+            } if cluster.voter_nodes().contains(node) => {
+                let kind = ChangeKind::EtcdEnded(end.clone());
+                self.add_change(*observed_at, entry.seq, Some(node), kind);
+            }
+            Event::IntentEnded {
+                source: IntentSource::Step,
+                node: Some(node),
+                ..
+            }
+            | Event::NodeChanged {
+                node,
+                change: NodeChange::EtcdStarted,
+            } => {
+                self.add_change(
+                    entry.time,
+                    entry.seq,
+                    Some(node),
+                    ChangeKind::EtcdStartedByStep,
+                );
+            }
+            _ => {}
         }
     }
 

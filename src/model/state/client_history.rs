@@ -1,7 +1,7 @@
 //! The results of joinder's own clients over time: acknowledged writes, and all calls to registers.
 //!
 //! Three voters' writers make 108,000 calls in an hour at the default rate, which fits. Beyond [`MAX_WRITES`] writes, only those next to
-//! gaps are kept of the older half; beyond [`MAX_WRITES`] acknowledged unique keys, the oldest are dropped and counted.
+//! gaps are kept of the older half. All acknowledged unique keys are kept, which takes about 4 MB an hour.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
@@ -10,9 +10,8 @@ use super::bounded_queue::push_bounded;
 use crate::event::write_ids::{self, UniqueKey};
 use crate::event::{CallKind, CallOutcome, ClientCall};
 use joinder_system::clock::Stamp;
-use joinder_system::time_range::TimeRange;
 
-/// Maximum number of writes, and of acknowledged unique keys, that are kept.
+/// Maximum number of writes that are kept for finding gaps.
 const MAX_WRITES: usize = 1 << 17;
 /// Maximum number of calls kept of each register: those of more than two hours at the default rates.
 const MAX_REGISTER_CALLS: usize = 1 << 15;
@@ -167,16 +166,14 @@ pub struct ClientHistory {
     pub thinned_out: Option<ThinnedWrites>,
     /// Acknowledged writes to unique keys, by key prefix.
     pub unique_writes: BTreeMap<String, Vec<AcknowledgedWrite>>,
-    pub dropped_unique_writes: u64,
     /// By key.
     pub registers: BTreeMap<String, RegisterHistory>,
     pub failed_calls: VecDeque<FailedCall>,
     highest_writes: BTreeMap<Writer, HighestWrite>,
-    /// Times whose writes a restore has undone: from the backup to the restore.
-    undone: Vec<TimeRange>,
+    /// When writes were last discarded on purpose.
+    registers_restarted: Option<Stamp>,
     /// The number after the largest one that each client has reported.
     next_numbers: BTreeMap<String, u64>,
-    unique_write_count: usize,
 }
 
 impl ClientHistory {
@@ -202,27 +199,15 @@ impl ClientHistory {
         self.failed_calls.len() == MAX_FAILED_CALLS && self.failed_calls[0].ended > time
     }
 
-    /// Records that etcd was reset to the backup taken at `backup`, which undoes all writes since then. The calls to the registers (the
-    /// keys that all writers overwrite) are forgotten, because these can now hold any of their older values.
-    pub(super) fn record_restore(&mut self, backup: Stamp, now: Stamp) {
-        self.undone.push(TimeRange::new(backup, now));
+    /// Forgets the calls to the registers, which can hold any of their older values once writes have been discarded.
+    pub(super) fn restart_registers(&mut self, now: Stamp) {
+        self.registers_restarted = Some(now);
         for register in self.registers.values_mut() {
             *register = RegisterHistory {
                 calls: VecDeque::new(),
                 dropped_until: Some(now),
             };
         }
-    }
-
-    fn was_restored_after(&self, time: Stamp) -> bool {
-        self.undone.last().is_some_and(|undone| time < undone.end)
-    }
-
-    /// Whether a restore has undone what was written at this time.
-    pub fn is_undone(&self, written: Stamp) -> bool {
-        self.undone
-            .iter()
-            .any(|range| range.start <= written && written < range.end)
     }
 
     /// The number that a client gives its next write when it is started. After a restart, this skips the numbers of calls that may
@@ -299,9 +284,6 @@ impl ClientHistory {
             return;
         }
 
-        if self.unique_write_count == MAX_WRITES {
-            self.drop_older_unique_writes();
-        }
         let write = AcknowledgedWrite {
             number: key.number,
             ended: call.ended,
@@ -311,17 +293,6 @@ impl ClientHistory {
             .entry(key.prefix.to_owned())
             .or_default()
             .push(write);
-        self.unique_write_count += 1;
-    }
-
-    /// Drops the older half of each writer's acknowledged writes to unique keys, to bound the memory, and counts them as dropped.
-    fn drop_older_unique_writes(&mut self) {
-        for writes in self.unique_writes.values_mut() {
-            let half = writes.len() / 2;
-            writes.drain(..half);
-            self.dropped_unique_writes += half as u64;
-        }
-        self.unique_write_count = self.unique_writes.values().map(Vec::len).sum();
     }
 
     /// Notes that a client has used this number for a write, so that it does not use it again after a restart.
@@ -370,8 +341,8 @@ impl ClientHistory {
             CallOutcome::Unknown { .. } | CallOutcome::Failed { .. } => return,
         };
 
-        // calls from before etcd was restored from a backup are dropped, because the restore may have undone them
-        if self.was_restored_after(call.began) {
+        // calls from before writes were discarded may have been undone
+        if Some(call.began) < self.registers_restarted {
             return;
         }
 
@@ -549,7 +520,7 @@ mod tests {
             "{}",
             history.etcd_writes.len()
         );
-        assert!(history.unique_writes.values().map(Vec::len).sum::<usize>() <= MAX_WRITES);
+        assert_eq!(history.unique_writes["own/cp-1/"].len(), 560_000);
         for register in history.registers.values() {
             assert!(register.calls.len() <= MAX_REGISTER_CALLS);
             assert!(register.dropped_until.is_some());

@@ -234,6 +234,10 @@ impl LongestWriteGap {
         self.last_acknowledged.is_some_and(|last| last > time)
     }
 
+    pub fn last_acknowledgement(&self) -> Option<Stamp> {
+        self.last_acknowledged
+    }
+
     /// The gap that no acknowledged write has ended yet, up to the last failed write; `None` if it is too short to count.
     pub fn ongoing(&self) -> Option<TimeRange> {
         let start = self.gap_start(self.first_attempt?);

@@ -7,16 +7,14 @@ use std::time::Duration;
 use super::client_stats::LongestWriteGap;
 use super::coverage::Coverage;
 use super::damage_evidence::DamageEvidence;
-use super::fault_log::FaultKey;
 use super::join_tracker::JoinTracker;
 use super::kubeadm_run::UnseenKubeadm;
 use super::measurements::Measurements;
 use super::split::{Split, SplitEvidence};
 use super::{
-    ClientHistory, ClientStats, FaultLog, MemberHistory, NodeState, Observation, OperationRecord,
-    StableValue,
+    ClientHistory, ClientStats, FaultLog, Intents, MemberHistory, NodeState, Observation,
+    OperationRecord, StableValue,
 };
-use crate::event::upstream::etcd::quorum;
 use crate::event::{
     Collected, EtcdSample, Inspection, Member, MemberId, MemberMilestone, MemberStatus, Operation,
 };
@@ -53,60 +51,6 @@ pub struct UnwatchedMember<'a> {
     pub node: &'a str,
     /// Why joinder has no access to the node.
     pub reason: &'a str,
-}
-
-/// A time in which a member was down on purpose: it, or its node, was killed, stopped, restarted or disconnected.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Downtime {
-    pub node: String,
-    pub start: Stamp,
-    /// When it was started again or left to recover; `None` while it is kept down.
-    pub released: Option<Stamp>,
-    /// When it answered again.
-    pub recovered: Option<Stamp>,
-    /// The fault that caused it; `None` if a step did.
-    pub(super) fault: Option<FaultKey>,
-}
-
-impl Downtime {
-    pub(super) fn caused_by_step(node: &str, start: Stamp) -> Self {
-        Self {
-            node: node.to_owned(),
-            start,
-            released: None,
-            recovered: None,
-            fault: None,
-        }
-    }
-
-    pub(super) fn caused_by_fault(node: &str, start: Stamp, fault: &FaultKey) -> Self {
-        Self {
-            fault: Some(fault.clone()),
-            ..Self::caused_by_step(node, start)
-        }
-    }
-
-    /// Records that the member is free to come back from `time` on, unless it was released earlier.
-    pub(super) fn release(&mut self, time: Stamp) {
-        self.released.get_or_insert(time);
-    }
-
-    pub(super) fn was_released_before(&self, time: Stamp) -> bool {
-        self.released.is_some_and(|released| released < time)
-    }
-
-    fn has_recovered_before(&self, time: Stamp) -> bool {
-        self.recovered.is_some_and(|recovered| recovered < time)
-    }
-}
-
-/// Who may have added the voters that have not started.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum VotersAddedBy {
-    /// They wait for the step that starts them.
-    Steps,
-    /// Such as a script.
-    Others,
 }
 
 /// What the voter on a node has recently answered.
@@ -174,18 +118,13 @@ pub struct ClusterState {
 
     /// Injected faults, and kubeadm's calls to etcd if a proxy recorded them.
     pub faults: FaultLog,
-    /// Members that the workflow took down, and when they were back.
-    pub downtimes: Vec<Downtime>,
-    /// When the last event that may disturb etcd was observed.
-    pub(super) last_disturbance_at: Option<Stamp>,
+    pub intents: Intents,
+    /// Whether commands create the cluster.
+    pub(super) is_watched: bool,
+    /// When a member last began or ceased to respond, was reset, or was slowed down or released on purpose.
+    pub(super) last_change_of_members: Option<Stamp>,
     /// By id.
     pub(super) active_faults: BTreeSet<String>,
-    /// The active faults that stop processes or disturb the network.
-    pub(super) interrupting_faults: BTreeSet<String>,
-    /// The faults that were injected into Cluster API's management cluster. They are never active here.
-    pub(super) management_faults: BTreeSet<String>,
-    /// When the last of those ended.
-    pub(super) interrupted_until: Option<Stamp>,
 
     /// The results of joinder's own clients.
     pub client_history: ClientHistory,
@@ -216,6 +155,15 @@ impl ClusterState {
             .find(|record| record.operation == Operation::Delete);
         let end = deletion.map_or(self.now, |deletion| deletion.began);
         Some(end.since(self.init_ended?))
+    }
+
+    /// Whether `init` has succeeded since the last `delete`.
+    pub fn is_initialized(&self) -> bool {
+        self.init_ended.is_some_and(|init_ended| {
+            let mut operations = self.operations.iter();
+            !operations
+                .any(|record| record.operation == Operation::Delete && record.began > init_ended)
+        })
     }
 
     /// From before the first event until now.
@@ -336,23 +284,19 @@ impl ClusterState {
             let Some(reason) = &node.lost_reason else {
                 continue;
             };
-            // if the workflow has ever stopped this member on purpose, that may explain the loss
-            if node.has_member && !self.was_ever_taken_down(name) {
+            let mut outages = self.intents.outages();
+            let is_explained =
+                outages.any(|outage| outage.node == *name && outage.recovered.is_none());
+            if node.has_member && !is_explained {
                 return Some(UnwatchedMember { node: name, reason });
             }
         }
         None
     }
 
-    /// Whether the workflow currently keeps the node's member stopped or disconnected.
-    pub fn is_kept_down(&self, node: &str) -> bool {
-        self.downtimes
-            .iter()
-            .any(|downtime| downtime.node == node && downtime.released.is_none())
-    }
-
-    fn was_ever_taken_down(&self, node: &str) -> bool {
-        self.downtimes.iter().any(|downtime| downtime.node == node)
+    /// The id of a fault that was injected and is not healed yet.
+    pub fn active_fault(&self) -> Option<&str> {
+        self.active_faults.first().map(String::as_str)
     }
 }
 
@@ -391,6 +335,13 @@ impl ClusterState {
         nodes
     }
 
+    /// The nodes whose members are voters, answer, and have a leader.
+    pub fn serving_voter_nodes(&self) -> BTreeSet<String> {
+        let mut nodes = self.answering_voter_nodes();
+        nodes.retain(|node| self.knows_leader(node));
+        nodes
+    }
+
     /// Whether the node's member has named a leader in a recent sample.
     pub fn knows_leader(&self, node: &str) -> bool {
         let status = self
@@ -400,7 +351,7 @@ impl ClusterState {
         self.lost_reason(node).is_none() && status.is_some_and(|status| status.value.knows_leader())
     }
 
-    fn is_answering(&self, node: &str) -> bool {
+    pub fn is_answering(&self, node: &str) -> bool {
         self.lost_reason(node).is_none()
             && self
                 .last_sample(node)
@@ -494,87 +445,6 @@ impl ClusterState {
             })
             .filter_map(|sample| sample.status.as_ref())
             .any(MemberStatus::knows_leader)
-    }
-}
-
-/// Disturbances.
-impl ClusterState {
-    /// The id of a fault that was injected and is not healed yet.
-    pub fn active_fault(&self) -> Option<&str> {
-        self.active_faults.first().map(String::as_str)
-    }
-
-    /// Whether the workflow's steps keep so many voters from running that the others are no quorum.
-    pub fn is_quorum_stopped_by_steps(&self, added_by: VotersAddedBy) -> bool {
-        let voters: Vec<&MemberHistory> = self
-            .members
-            .values()
-            .filter(|member| member.is_voter())
-            .collect();
-        let stopped_count = voters
-            .iter()
-            .filter(|voter| self.is_stopped_by_step(voter, added_by))
-            .count();
-        stopped_count > 0 && voters.len() - stopped_count < quorum(voters.len())
-    }
-
-    fn is_stopped_by_step(&self, member: &MemberHistory, added_by: VotersAddedBy) -> bool {
-        // Without kubeadm, a member only starts if a step starts it.
-        let awaits_first_start = !self.has_kubeadm
-            && added_by == VotersAddedBy::Steps
-            && !member.has_reached(MemberMilestone::Started);
-        let awaits_restart = self.downtimes.iter().any(|downtime| {
-            member.is_on_node(&downtime.node)
-                && downtime.fault.is_none()
-                && downtime.released.is_none()
-        });
-        awaits_first_start || awaits_restart
-    }
-
-    /// When etcd was last disturbed: a member stopped answering or restarted, a voter started late, a node was reset, or a fault was
-    /// active. While a fault is active, this is the current time. `None` if etcd was never disturbed.
-    pub fn last_disturbance(&self) -> Option<Stamp> {
-        if self.active_faults.is_empty() {
-            self.last_disturbance_at
-        } else {
-            Some(self.now)
-        }
-    }
-
-    /// When the last event that may cost a leader its quorum was observed: a disturbance, or a voter that never started.
-    pub fn last_risk_to_quorum(&self) -> Option<Stamp> {
-        if self.has_unstarted_voter {
-            Some(self.now)
-        } else {
-            self.last_disturbance()
-        }
-    }
-
-    /// Whether nothing has disturbed etcd for this long. A member that was disconnected reports old state until it has caught up.
-    pub fn is_undisturbed_for(&self, duration: Duration) -> bool {
-        self.last_disturbance()
-            .is_none_or(|disturbance| self.now > disturbance.after(duration))
-    }
-
-    /// Whether the workflow has kept a member down, stopped a process or disturbed the network at any time from `since` until now.
-    /// If so, missing answers are no sign of a bug.
-    pub fn was_interrupted_since(&self, since: Stamp) -> bool {
-        let had_member_down = self.downtimes.iter().any(|downtime| {
-            !downtime.has_recovered_before(since) && self.is_still_member(downtime)
-        });
-        let has_active_fault = !self.interrupting_faults.is_empty();
-        let had_recent_fault = self.interrupted_until.is_some_and(|end| end >= since);
-
-        had_member_down || has_active_fault || had_recent_fault
-    }
-
-    /// Whether the member that was taken down is still in the member list. A new member that the node has got since does not count.
-    fn is_still_member(&self, downtime: &Downtime) -> bool {
-        self.members
-            .values()
-            .filter(|member| member.is_on_node(&downtime.node))
-            .filter(|member| member.existed_at(downtime.start))
-            .any(MemberHistory::is_listed)
     }
 }
 

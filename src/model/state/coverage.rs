@@ -206,10 +206,10 @@ impl ClusterState {
         range: TimeRange,
     ) -> Option<Silence> {
         let mut covered = self.reports_of(&reporter);
-        for downtime in &self.downtimes {
-            if member.is_on_node(&downtime.node) {
-                let end = downtime.released.unwrap_or(self.now);
-                covered.push(TimeRange::new(downtime.start, end));
+        for outage in self.intents.outages() {
+            if member.is_on_node(&outage.node) {
+                let end = outage.end().unwrap_or(self.now);
+                covered.push(TimeRange::new(outage.start, end));
             }
         }
 

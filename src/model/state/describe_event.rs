@@ -82,6 +82,7 @@ fn describe_notice(node: &str, notice: &Notice) -> Option<String> {
         Notice::InitialCluster { entries, .. } => {
             Some(format!("etcd.yaml of {node} names {}", entries.join(",")))
         }
+        Notice::EtcdEnded { end } => Some(format!("etcd on {node} {end}")),
         Notice::DataHash {
             revision,
             compact_revision,

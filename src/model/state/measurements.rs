@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::Starvation;
-use super::time_series::Series;
+use super::time_series::{Series, downsample};
 use crate::event::{EtcdMetrics, EtcdSample, ResourceUsage};
 use joinder_system::clock::{Stamp, human_duration};
 use joinder_system::time_range::TimeRange;
@@ -58,6 +58,16 @@ struct SeriesKey {
     measure: Measure,
 }
 
+impl SeriesKey {
+    fn new(node: &str, component: &str, measure: Measure) -> Self {
+        Self {
+            node: node.to_owned(),
+            component: component.to_owned(),
+            measure,
+        }
+    }
+}
+
 /// Running totals of a member's samples that were taken and missed while it answered.
 #[derive(Clone, Debug, Default)]
 struct SampleCounts {
@@ -104,8 +114,20 @@ impl LatestUsage {
 pub struct MeasuredSeries<'a> {
     pub component: &'a str,
     pub measure: Measure,
-    /// For a counter, its growth per second.
-    pub values: Vec<(Stamp, f64)>,
+    series: &'a Series,
+}
+
+impl MeasuredSeries<'_> {
+    /// At most `max_points` values to draw, spread evenly and with all peaks; for a counter, its growth per second. The
+    /// times are only valid on the monotonic clock.
+    pub fn points(&self, max_points: usize) -> Vec<(Stamp, f64)> {
+        let all_points = if self.measure.is_counter() {
+            self.series.rates()
+        } else {
+            self.series.levels()
+        };
+        downsample(&all_points, max_points)
+    }
 }
 
 /// Why measured times are unreliable.
@@ -249,6 +271,18 @@ impl Measurements {
         amounts
     }
 
+    /// Whether this measure of a component was sampled on the node in that time.
+    pub fn has_sample_in(
+        &self,
+        node: &str,
+        component: &str,
+        measure: Measure,
+        range: TimeRange,
+    ) -> bool {
+        let series = self.series.get(&SeriesKey::new(node, component, measure));
+        series.is_some_and(|series| series.has_sample_in(range))
+    }
+
     /// The nodes on which a component was running at most `within` before `time`. A reading of its CPU time counts as proof of that.
     pub fn nodes_running_before(
         &self,
@@ -264,17 +298,10 @@ impl Measurements {
     /// Everything that was measured on a node, for plots.
     pub fn over_time(&self, node: &str) -> impl Iterator<Item = MeasuredSeries<'_>> {
         let series_of_node = self.series.iter().filter(move |(key, _)| key.node == node);
-        series_of_node.map(|(key, series)| {
-            let values = if key.measure.is_counter() {
-                series.rates()
-            } else {
-                series.levels()
-            };
-            MeasuredSeries {
-                component: &key.component,
-                measure: key.measure,
-                values,
-            }
+        series_of_node.map(|(key, series)| MeasuredSeries {
+            component: &key.component,
+            measure: key.measure,
+            series,
         })
     }
 
@@ -353,11 +380,7 @@ impl Measurements {
     }
 
     fn series_mut(&mut self, node: &str, component: &str, measure: Measure) -> &mut Series {
-        let key = SeriesKey {
-            node: node.to_owned(),
-            component: component.to_owned(),
-            measure,
-        };
+        let key = SeriesKey::new(node, component, measure);
         self.series.entry(key).or_default()
     }
 }

@@ -5,13 +5,16 @@ use std::time::Duration;
 use super::cluster::VoterReport;
 use super::{ClusterState, NodeState, StableValue};
 use crate::event::{
-    Damage, DamageKind, EtcdSample, Event, EventRecord, Member, MemberId, MemberMilestone,
+    Damage, EtcdSample, Event, EventRecord, Harm, Incident, Member, MemberId, MemberMilestone,
     NodeChange, describe_members,
 };
 use joinder_system::clock::Stamp;
+use joinder_system::time_range::TimeRange;
 
 /// A member that has received a change of the list applies it within this time.
 const APPLY_TIMEOUT: Duration = Duration::from_secs(3);
+/// Whoever takes a whole cluster apart need not remove its members, if that takes no longer.
+const MAX_TEARDOWN_TIME: Duration = Duration::from_mins(1);
 
 impl ClusterState {
     /// The damage that the members have at this time.
@@ -28,13 +31,13 @@ impl ClusterState {
     }
 
     /// When the node of the last started member was reset or deleted; `None` while a member is left.
-    pub fn time_of_teardown(&self) -> Option<Stamp> {
+    fn time_of_teardown(&self) -> Option<Stamp> {
         let members = self.newest_member_list()?.iter();
 
         let mut last_wipe = None;
         for member in members.filter(|member| member.has_started()) {
             let wipe = self.member_damage.wiped_members.get(&member.id)?;
-            last_wipe = last_wipe.max(Some(wipe.since));
+            last_wipe = last_wipe.max(Some(wipe.incident.time.end));
         }
         last_wipe
     }
@@ -63,13 +66,14 @@ impl ClusterState {
             .filter(|began| *began <= became_voter.time)
             .fold(earliest, Stamp::max);
         Some(Damage {
-            kind: DamageKind::UnstartedVoter,
-            since,
-            node: node.map(str::to_owned),
+            incident: Incident {
+                harm: Harm::UnstartedVoter,
+                nodes: Vec::from_iter(node.map(str::to_owned)),
+                time: TimeRange::new(since, became_voter.time),
+            },
             description: format!(
                 "the etcd member of {place} counts for the quorum, but has never started, and no join of it is running"
             ),
-            summary: None,
             evidence: vec![became_voter.seq],
         })
     }
@@ -90,7 +94,12 @@ impl ClusterState {
         // An older list may lack the removal of the member.
         let (confirmed_at, seq) = self.member_damage.list_confirmed?;
         damage.evidence.push(seq);
-        (member.has_started() && confirmed_at > damage.since).then_some(damage)
+
+        let wiped = damage.incident.time.end;
+        let is_part_of_teardown = self.time_of_teardown().is_some_and(|teardown| {
+            teardown.since(wiped) <= self.extend_for_slow_machine(MAX_TEARDOWN_TIME)
+        });
+        (member.has_started() && confirmed_at > wiped && !is_part_of_teardown).then_some(damage)
     }
 
     /// The state must already include the event.
@@ -122,11 +131,12 @@ impl ClusterState {
             return;
         };
         let damage = Damage {
-            kind: DamageKind::LostMember,
-            since: entry.time,
-            node: Some(node.to_owned()),
+            incident: Incident {
+                harm: Harm::LostMember,
+                nodes: vec![node.to_owned()],
+                time: TimeRange::new(entry.time, entry.time),
+            },
             description: format!("{node} {action}, but etcd still lists its member {id}"),
-            summary: None,
             evidence: vec![entry.seq],
         };
         self.member_damage.wiped_members.entry(id).or_insert(damage);
@@ -142,7 +152,7 @@ impl ClusterState {
         };
         self.member_damage
             .wiped_members
-            .retain(|id, wipe| *id != status.id || wipe.since > sample.observed_at);
+            .retain(|id, wipe| *id != status.id || wipe.incident.time.end > sample.observed_at);
 
         let list = self
             .nodes
@@ -190,9 +200,11 @@ impl ClusterState {
         let is_damage =
             are_peers && has_lasted && has_log_of(left, right) && has_log_of(right, left);
         is_damage.then(|| Damage {
-            kind: DamageKind::MembersDisagree,
-            since,
-            node: None,
+            incident: Incident {
+                harm: Harm::MembersDisagree,
+                nodes: vec![left.node.to_owned(), right.node.to_owned()],
+                time: TimeRange::new(since, since),
+            },
             description: format!(
                 "{} lists {}, but {} lists {}, although both have the log entries that changed the list",
                 left.node,
@@ -200,7 +212,6 @@ impl ClusterState {
                 right.node,
                 describe_members(&right.list.value)
             ),
-            summary: None,
             evidence: vec![left.list.seq, right.list.seq],
         })
     }

@@ -45,12 +45,23 @@ impl MemberHistory {
             .or(self.observation_of(MemberMilestone::Promoted))
     }
 
+    /// Whether it had been observed as a voter by this time, and was not yet removed.
+    pub fn was_voter_at(&self, time: Stamp) -> bool {
+        let is_promoted = self
+            .voter_since()
+            .is_some_and(|promoted| promoted.time <= time);
+        let is_removed = self
+            .observation_of(MemberMilestone::Removed)
+            .is_some_and(|removed| removed.time <= time);
+        is_promoted && !is_removed
+    }
+
     /// Whether it has appeared in a member list, and was not removed.
     pub(super) fn is_listed(&self) -> bool {
         !self.milestones.is_empty() && !self.has_reached(MemberMilestone::Removed)
     }
 
-    pub(super) fn is_voter(&self) -> bool {
+    pub fn is_voter(&self) -> bool {
         self.is_listed() && self.voter_since().is_some()
     }
 

@@ -149,7 +149,7 @@ impl ClusterState {
         self.node_mut(node).last_status = Some(status.clone());
         self.detect_new_term(status, observation.time);
         self.record_leader_report(status, observation);
-        self.end_downtimes(node, observation.time);
+        self.recover_by_status(node, status, observation.time);
     }
 
     /// Adds an entry to `terms`, the history of leaders, if this status shows a new leader or a new Raft term. A status
@@ -189,16 +189,6 @@ impl ClusterState {
             term: status.term,
             leader: status.leader,
         });
-    }
-
-    /// Marks the member on `node` as recovered, because it has answered at `answered`. The answer does not end a
-    /// downtime in which the workflow still kept the member down.
-    fn end_downtimes(&mut self, node: &str, answered: Stamp) {
-        for downtime in &mut self.downtimes {
-            if downtime.node == node && downtime.was_released_before(answered) {
-                downtime.recovered.get_or_insert(answered);
-            }
-        }
     }
 
     /// Returns the event `CaughtUp` if this status is the first to show that a learner has enough of the leader's log for etcd to

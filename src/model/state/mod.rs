@@ -17,6 +17,9 @@ mod explained_verdict;
 mod fault_log;
 #[cfg(any(test, feature = "test-support"))]
 pub mod fixture;
+mod intended_state;
+mod intent_tracking;
+mod intents;
 mod join_timeline;
 mod join_tracker;
 mod kubeadm_failure;
@@ -45,13 +48,13 @@ pub use case_history::{CaseHistory, ChangeKind, ClusterChange, CommandEnd, Kubea
 pub use client_history::most_frequent_cause;
 pub use client_history::{ClientHistory, RegisterCall, RegisterHistory, WriteAttempt};
 pub use client_stats::{CallSummary, ClientStats, LongestWriteGap, RepeatedFailure};
-pub(crate) use cluster::Downtime;
-pub use cluster::{ClusterState, LeaderTerm, ObservedSince, UnwatchedMember, VotersAddedBy};
+pub use cluster::{ClusterState, LeaderTerm, ObservedSince, UnwatchedMember};
 pub use coverage::{CallTarget, MAX_TIME_WITHOUT_WRITE, Silence};
 pub use event_bus::Bus;
 pub use explained_verdict::{EvidenceLine, ExplainedVerdict};
 pub(crate) use fault_log::FaultLog;
 pub use fault_log::{ProxiedCallStats, RecordedCall};
+pub use intents::{Intent, Intents};
 pub use join_timeline::JoinSpan;
 pub use kubeadm_failure::KubeadmFailure;
 pub use kubeadm_run::KubeadmRun;

@@ -10,7 +10,7 @@ use super::{JoinSpan, KubeadmRun, OpenTimeRange};
 use crate::event::upstream::etcd::MIN_REQUEST_TIMEOUT;
 use crate::event::{
     EtcdLogMessage, EtcdMetrics, EtcdSample, EventRecord, Member, MemberId, MemberStatus, Notice,
-    Operation,
+    Operation, Role,
 };
 use joinder_system::clock::Stamp;
 use joinder_system::time_range::TimeRange;
@@ -125,6 +125,8 @@ pub struct NodeState {
 
     /// Whether its member is sampled, also if no sample has come. Only control planes and nodes of an etcd without Kubernetes are.
     pub has_member: bool,
+    /// `None` in format 3.
+    pub role: Option<Role>,
     /// The member list as its member holds it; `None` while the member returns none.
     pub member_list: Option<StableValue<Vec<Member>>>,
     /// Its member's status; `None` while the member does not answer.
@@ -293,7 +295,7 @@ impl NodeState {
     }
 
     /// The id of the member that last answered on it.
-    pub(super) fn member_id(&self) -> Option<MemberId> {
+    pub fn member_id(&self) -> Option<MemberId> {
         self.last_status.as_ref().map(|status| status.id)
     }
 

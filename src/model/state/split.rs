@@ -107,6 +107,12 @@ impl ClusterState {
         self.split_evidence = evidence;
     }
 
+    /// For a split that was intended. If it lasts, it is found again.
+    pub(super) fn forget_split(&mut self) {
+        self.split = None;
+        self.split_evidence = SplitEvidence::default();
+    }
+
     fn running_members(&self) -> Vec<RunningMember<'_>> {
         let mut members = Vec::new();
         for (name, node) in &self.nodes {

@@ -5,8 +5,7 @@ use fastrand::Rng;
 use super::fixture::{at_seconds, between_seconds, empty_sample};
 use super::*;
 use crate::event::{
-    EtcdMetrics, EtcdSample, Event, EventRecord, FaultStatus, Member, MemberId, MemberStatus,
-    ResourceUsage,
+    EtcdMetrics, EtcdSample, Event, EventRecord, Member, MemberId, MemberStatus, ResourceUsage,
 };
 use joinder_system::clock::Stamp;
 use joinder_system::time_range::TimeRange;
@@ -120,61 +119,13 @@ fn the_leader_of_a_new_cluster_counts_though_its_term_is_lower() {
 }
 
 #[test]
-fn only_a_fault_in_the_tested_cluster_is_a_disturbance() {
-    for in_management_cluster in [false, true] {
-        let mut cluster = ClusterState::default();
-        let statuses = [
-            FaultStatus::Triggered {
-                trigger: "a member is removed".into(),
-                began: at_seconds(1),
-                down_nodes: Vec::new(),
-                lasts_until_healed: false,
-                interrupts: true,
-                in_management_cluster,
-            },
-            FaultStatus::Confirmed {
-                proof: "it has ended".into(),
-            },
-            FaultStatus::Healed,
-        ];
-
-        for (seq, status) in (1..).zip(statuses) {
-            let event = Event::FaultChanged {
-                task_index: 1,
-                id: "killed".into(),
-                node: String::new(),
-                description: String::new(),
-                status,
-            };
-            let time = at_seconds(seq);
-            cluster.apply(&EventRecord { seq, time, event });
-
-            assert_eq!(cluster.last_disturbance().is_none(), in_management_cluster);
-            assert_eq!(
-                cluster.was_interrupted_since(at_seconds(0)),
-                !in_management_cluster
-            );
-        }
-    }
-}
-
-#[test]
-fn an_hour_of_five_nodes_is_no_larger_than_half_an_hour() {
+fn an_hour_of_five_nodes_is_small_and_exact() {
     let mut cluster = ClusterState::default();
-    for second in 1..=1_800 {
+    for second in 1..=3_600 {
         simulate_second(&mut cluster, second);
     }
-    let half_hour_size = format!("{cluster:?}").len();
-    for second in 1_801..=3_600 {
-        simulate_second(&mut cluster, second);
-    }
-    let hour_size = format!("{cluster:?}").len();
 
-    // numbers have more digits by then, and kubeadm's lines are limited separately
-    assert!(
-        hour_size < half_hour_size * 3 / 2,
-        "{half_hour_size} and {hour_size} characters"
-    );
+    let hour_size = format!("{cluster:?}").len();
     assert!(hour_size < 24 << 20, "{hour_size} characters");
 
     let cpu = cluster

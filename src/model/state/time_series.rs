@@ -1,137 +1,125 @@
-//! A value over time, in limited memory: older points are merged, and keep their extremes.
+//! A value over time.
 //!
-//! Old measurements get coarser. Two points become one that keeps the larger value and the growth, so an hour takes no more
-//! memory than ten minutes.
+//! Every sample is kept, because a check may later ask for the exact amount between any two times. A sample takes 16 bytes,
+//! so ten hours of one sample per second take 576 kB.
+
+use std::time::Duration;
 
 use joinder_system::clock::Stamp;
 use joinder_system::time_range::TimeRange;
 
-const MAX_POINTS: usize = 512;
+#[derive(Clone, Copy, Debug)]
+struct Sample {
+    /// [`Stamp::mono`]. The wall time would double the size of a sample.
+    mono: u64,
+    value: u64,
+}
 
-/// The value between two times.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Point {
-    start: Stamp,
-    end: Stamp,
-    max: u64,
-    /// Total growth up to `end`, across restarts.
-    total_growth: u64,
+impl Sample {
+    /// Its time on the monotonic clock only, which places it on an axis but cannot be displayed.
+    fn time(self) -> Stamp {
+        Stamp {
+            mono: self.mono,
+            ..Stamp::default()
+        }
+    }
 }
 
 /// A level, or a counter that restarts at 0 with its owner.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Series {
-    points: Vec<Point>,
-    last_value: Option<u64>,
+    /// Ordered by time.
+    samples: Vec<Sample>,
 }
 
 impl Series {
-    /// Adds a measured value. A point stands for a time in which the value did not change, so an unchanged value only
-    /// extends the last point.
     pub(super) fn push(&mut self, time: Stamp, value: u64) {
-        if self.last_value == Some(value)
-            && let Some(point) = self.points.last_mut()
-        {
-            point.end = time;
-            return;
-        }
-
-        self.points.push(Point {
-            start: time,
-            end: time,
-            max: value,
-            total_growth: self.total_growth_with(value),
-        });
-        self.last_value = Some(value);
-
-        if self.points.len() > MAX_POINTS {
-            self.merge_older_points();
-        }
+        // in a damaged record, times can be out of order
+        let earliest = self.samples.last().map_or(0, |last| last.mono);
+        let mono = time.mono.max(earliest);
+        self.samples.push(Sample { mono, value });
     }
 
-    /// How much a counter has grown in total, across restarts, if `value` is its next value.
-    fn total_growth_with(&self, value: u64) -> u64 {
-        let increase = match self.last_value {
-            Some(last) if last <= value => value - last,
-            // the counter has started from 0: this is its first value, or the process has restarted
-            _ => value,
-        };
-        let earlier_growth = self.points.last().map_or(0, |point| point.total_growth);
-        earlier_growth.saturating_add(increase)
+    pub(super) fn has_sample_in(&self, range: TimeRange) -> bool {
+        !self.samples_in(range).is_empty()
     }
 
-    /// The largest value in that time, including the value at its start.
     pub(super) fn max_in(&self, range: TimeRange) -> Option<u64> {
-        self.points_in(range).map(|point| point.max).max()
+        let samples = self.samples_in(range);
+        samples.iter().map(|sample| sample.value).max()
     }
 
-    /// How much a counter has grown in that time, counted from the last measurement before it; `None` if it was not measured in it.
+    /// How much a counter has grown in that time, across restarts, counted from the last sample before it; `None` if it was
+    /// not measured in it.
     pub(super) fn growth_in(&self, range: TimeRange) -> Option<u64> {
-        let at_end = self.points_in(range).last()?.total_growth;
-        let at_start = self
-            .point_before(range.start)
-            .map_or(0, |point| point.total_growth);
-        // in a damaged record, times can be out of order, and `at_end` the smaller one
-        Some(at_end.saturating_sub(at_start))
+        if !self.has_sample_in(range) {
+            return None;
+        }
+
+        let mut previous = self.value_before(range.start).unwrap_or(0);
+        let mut growth: u64 = 0;
+        for sample in self.samples_in(range) {
+            growth = growth.saturating_add(counter_increase(previous, sample.value));
+            previous = sample.value;
+        }
+        Some(growth)
     }
 
     pub(super) fn value_before(&self, time: Stamp) -> Option<u64> {
-        self.point_before(time).map(|point| point.max)
+        let earlier = &self.samples[..self.count_before(time)];
+        earlier.last().map(|sample| sample.value)
     }
 
-    /// The values, each at the first and the last time it was measured.
     pub(super) fn levels(&self) -> Vec<(Stamp, f64)> {
-        let mut levels = Vec::new();
-        for point in &self.points {
-            levels.push((point.start, to_float(point.max)));
-            levels.push((point.end, to_float(point.max)));
-        }
-        levels.dedup();
-        levels
+        self.samples
+            .iter()
+            .map(|sample| (sample.time(), to_float(sample.value)))
+            .collect()
     }
 
-    /// Converts a counter, such as CPU time, into its rate. Returns, for each measured point but the first, its time and by how much
-    /// the counter has grown per second since the previous point.
+    /// Converts a counter, such as CPU time, into its rate. Returns, for each sample but the first, its time and by how much
+    /// the counter has grown per second since the previous sample.
     pub(super) fn rates(&self) -> Vec<(Stamp, f64)> {
         let mut rates = Vec::new();
-        for [previous, point] in self.points.array_windows() {
-            let seconds = point.end.since(previous.end).as_secs_f64();
-            let growth = point.total_growth.saturating_sub(previous.total_growth);
+        for [previous, sample] in self.samples.array_windows() {
+            let seconds = Duration::from_nanos(sample.mono - previous.mono).as_secs_f64();
+            let growth = counter_increase(previous.value, sample.value);
             if seconds > 0.0 {
-                rates.push((point.end, to_float(growth) / seconds));
+                rates.push((sample.time(), to_float(growth) / seconds));
             }
         }
         rates
     }
 
-    /// Bounds the memory by merging each two neighbouring points in the older half into one. Maximum and total growth are preserved.
-    fn merge_older_points(&mut self) {
-        let (older, newer) = self.points.split_at(MAX_POINTS / 2);
-        let (pairs, _no_remainder) = older.as_chunks::<2>();
-
-        let mut points = Vec::with_capacity(MAX_POINTS);
-        for [first, second] in pairs {
-            points.push(Point {
-                start: first.start,
-                end: second.end,
-                max: first.max.max(second.max),
-                // a running total, which includes the growth of `first`
-                total_growth: second.total_growth,
-            });
-        }
-        points.extend(newer);
-        self.points = points;
+    fn count_before(&self, time: Stamp) -> usize {
+        self.samples
+            .partition_point(|sample| sample.mono < time.mono)
     }
 
-    fn point_before(&self, time: Stamp) -> Option<&Point> {
-        self.points.iter().rfind(|point| point.start < time)
+    fn samples_in(&self, range: TimeRange) -> &[Sample] {
+        let from_start = &self.samples[self.count_before(range.start)..];
+        let count = from_start.partition_point(|sample| sample.mono <= range.end.mono);
+        &from_start[..count]
     }
+}
 
-    fn points_in(&self, range: TimeRange) -> impl Iterator<Item = &Point> {
-        self.points
-            .iter()
-            .filter(move |point| point.end >= range.start && point.start <= range.end)
+/// A counter that has fallen has started from 0 again, because its process has restarted.
+fn counter_increase(previous: u64, next: u64) -> u64 {
+    next.checked_sub(previous).unwrap_or(next)
+}
+
+/// Reduces a line to at most `max_points` points, evenly over its length. Neighbouring points are merged into their highest
+/// value, so that no peak is lost.
+pub(super) fn downsample(points: &[(Stamp, f64)], max_points: usize) -> Vec<(Stamp, f64)> {
+    let chunk_size = points.len().div_ceil(max_points).max(1);
+
+    let mut merged = Vec::new();
+    for neighbours in points.chunks(chunk_size) {
+        let (time, _) = neighbours[0];
+        let values = neighbours.iter().map(|(_, value)| *value);
+        merged.push((time, values.fold(f64::MIN, f64::max)));
     }
+    merged
 }
 
 #[expect(clippy::cast_precision_loss, reason = "only used for drawing")]
@@ -144,24 +132,31 @@ mod tests {
     use super::*;
     use crate::state::fixture::{at_seconds, between_seconds};
 
-    fn series(values: &[(u64, u64)]) -> Series {
+    const TEN_HOURS: u64 = 36_000;
+
+    fn series(values: impl IntoIterator<Item = (u64, u64)>) -> Series {
         let mut series = Series::default();
         for (second, value) in values {
-            series.push(at_seconds(*second), *value);
+            series.push(at_seconds(second), value);
         }
         series
     }
 
+    /// The value is the second, except for a peak in second 77.
+    fn ten_hours_with_a_peak() -> Series {
+        let value_at = |second| if second == 77 { 1_000_000 } else { second };
+        series((0..TEN_HOURS).map(|second| (second, value_at(second))))
+    }
+
     #[test]
     fn a_level_has_its_maximum_and_a_counter_its_growth_within_a_time() {
-        let level = series(&[(1, 10), (2, 30), (3, 20), (4, 20), (5, 5)]);
-        assert_eq!(level.points.len(), 4, "a repeated value adds no point");
+        let level = series([(1, 10), (2, 30), (3, 20), (4, 20), (5, 5)]);
         assert_eq!(level.max_in(between_seconds(3, 4)), Some(20));
         assert_eq!(level.max_in(between_seconds(0, 9)), Some(30));
         assert_eq!(level.max_in(between_seconds(6, 9)), None);
         assert_eq!(level.value_before(at_seconds(3)), Some(30));
 
-        let counter = series(&[(1, 100), (2, 150), (3, 170), (4, 30), (5, 50)]);
+        let counter = series([(1, 100), (2, 150), (3, 170), (4, 30), (5, 50)]);
         assert_eq!(
             counter.growth_in(between_seconds(2, 3)),
             Some(70),
@@ -173,23 +168,40 @@ mod tests {
             "it restarted"
         );
         assert_eq!(counter.growth_in(between_seconds(0, 9)), Some(220));
+        assert_eq!(counter.growth_in(between_seconds(6, 9)), None);
     }
 
     #[test]
-    fn an_hour_fits_and_keeps_its_extremes() {
-        let mut hour = Series::default();
-        for second in 0..3_600 {
-            let value = if second == 77 { 1_000_000 } else { second };
-            hour.push(at_seconds(second), value);
-        }
+    fn an_unchanged_value_does_not_fill_a_time_without_samples() {
+        let level = series([(1, 10), (9, 10)]);
+        assert_eq!(level.max_in(between_seconds(2, 8)), None);
+    }
 
-        assert!(hour.points.len() <= MAX_POINTS, "{}", hour.points.len());
-        assert_eq!(hour.max_in(between_seconds(0, 3_600)), Some(1_000_000));
-        assert_eq!(
-            hour.max_in(between_seconds(3_500, 3_599)),
-            Some(3_599),
-            "recent values keep their resolution"
-        );
-        assert_eq!(hour.max_in(between_seconds(3_590, 3_595)), Some(3_595));
+    #[test]
+    fn the_first_minutes_of_ten_hours_are_exact() {
+        let long = ten_hours_with_a_peak();
+        assert_eq!(long.max_in(between_seconds(77, 100)), Some(1_000_000));
+        assert_eq!(long.max_in(between_seconds(78, 100)), Some(100));
+        assert_eq!(long.value_before(at_seconds(100)), Some(99));
+        assert_eq!(long.growth_in(between_seconds(101, 200)), Some(100));
+        assert_eq!(size_of_val(long.samples.as_slice()), 576_000);
+    }
+
+    #[test]
+    fn a_downsampled_line_is_even_and_keeps_its_peak() {
+        let line = downsample(&ten_hours_with_a_peak().levels(), 300);
+
+        assert_eq!(line.len(), 300);
+        assert_eq!(line[0], (at_seconds(0), 1e6));
+        for [(time, _), (next_time, _)] in line.array_windows() {
+            assert_eq!(next_time.since(*time), Duration::from_mins(2));
+        }
+    }
+
+    #[test]
+    fn times_that_are_out_of_order_lose_no_sample() {
+        let level = series([(5, 10), (2, 30), (6, 20)]);
+        assert_eq!(level.max_in(between_seconds(5, 6)), Some(30));
+        assert_eq!(level.max_in(between_seconds(6, 5)), None);
     }
 }

@@ -21,7 +21,7 @@ use joinder_model::event::failure::Program;
 use joinder_model::event::upstream::kubeadm::{
     has_preflight_error, is_failed_check, is_hint_about_stack_trace,
 };
-use joinder_model::event::{CheckId, DamageKind, ExpectationKey, Verdict};
+use joinder_model::event::{CheckId, ExpectationKey, Harm, Verdict};
 use joinder_model::state::{Case, ExplainedVerdict, KubeadmCommand, TaskRecord};
 use joinder_model::text::Account;
 use joinder_system::clock::human_duration;
@@ -104,8 +104,8 @@ fn build(case: &Case, failures: &[Failure<'_>]) -> Option<Account> {
     let mut account = describe_briefly(case, first);
 
     if let Some((&loss, rest)) = others.split_first()
-        && first.damage() == Some(DamageKind::SecondCluster)
-        && loss.damage() == Some(DamageKind::LostWrites)
+        && first.damage() == Some(Harm::SecondCluster)
+        && loss.damage() == Some(Harm::LostWrites)
     {
         account.headline = format!(
             "{}, and {}",
@@ -190,7 +190,7 @@ fn add_expected_value(account: &mut Account, case: &Case, failure: Failure<'_>) 
 
 /// Lost data concerns the whole cluster, which no nodes stand for.
 fn concerned_nodes<'a>(failure: Failure<'_>, nodes: &'a [String]) -> &'a [String] {
-    if failure.damage().is_some_and(DamageKind::is_loss_of_data) {
+    if failure.damage().is_some_and(Harm::is_loss_of_data) {
         &[]
     } else {
         nodes
@@ -236,7 +236,7 @@ fn move_component_into_headline(
 
 fn describe(case: &Case, failure: Failure<'_>) -> Sentence {
     match (failure.check, failure.task) {
-        (Some(check), _) if failure.damage() == Some(DamageKind::LostWrites) => Sentence {
+        (Some(check), _) if failure.damage() == Some(Harm::LostWrites) => Sentence {
             details: describe_lost_writes(case, check).into_iter().collect(),
             nodes: Vec::new(),
             ..describe_failed_check(&check.judgement)

@@ -387,6 +387,8 @@ impl<'a> EventSelector<'a> {
             ChangeKind::EtcdStoppedByStep => {
                 (ordinary, format!("the workflow stopped etcd on {node}"))
             }
+            ChangeKind::NodeStopped => (of_workflow, format!("the node {node} stopped")),
+            ChangeKind::EtcdEnded(end) => (ordinary, format!("etcd on {node} {end}")),
             ChangeKind::NewLeader => (ordinary, format!("{node} became etcd's leader")),
             ChangeKind::EtcdStoppedResponding => match self.length_of_outage(change) {
                 None => (ordinary, format!("etcd on {node} stopped responding")),

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use crate::case_queries::{has_failed_subtask, was_running_at};
 use crate::tolerated_failure::has_hit_known_bug;
-use joinder_model::event::{DamageKind, Outcome, TaskRole, Verdict};
+use joinder_model::event::{Harm, Outcome, TaskRole, Verdict};
 use joinder_model::state::{
     Case, ChangeKind, ExplainedVerdict, KubeadmCommand, TaskRecord, TaskState,
 };
@@ -69,7 +69,7 @@ impl<'a> Failure<'a> {
             && self.task.map(std::ptr::from_ref) == other.task.map(std::ptr::from_ref)
     }
 
-    pub(crate) fn damage(&self) -> Option<DamageKind> {
+    pub(crate) fn damage(&self) -> Option<Harm> {
         self.check?.judgement.damage()
     }
 
@@ -123,7 +123,7 @@ impl<'a> Failure<'a> {
     fn rank(&self) -> impl Ord + use<> {
         let damage = self.damage();
         (
-            damage != Some(DamageKind::SecondCluster),
+            damage != Some(Harm::SecondCluster),
             damage.is_none(),
             damage,
             self.time,
@@ -137,7 +137,12 @@ pub(crate) fn list_failures(case: &Case) -> Vec<Failure<'_>> {
     for task in case.tasks.iter().filter(|task| !task.ignores_failures()) {
         failures.extend(failures_of_task(case, task));
     }
-    let violations = case.invariants_with(Verdict::Fail);
+    // The expectation `lostWrites` and the invariant find the same loss.
+    let is_loss = |damage| damage == Some(Harm::LostWrites);
+    let has_loss = failures.iter().any(|failure| is_loss(failure.damage()));
+    let violations = case
+        .invariants_with(Verdict::Fail)
+        .filter(|check| !(has_loss && is_loss(check.judgement.damage())));
     failures.extend(violations.map(|check| Failure::of_invariant(case, check)));
     // These fail no case, but may explain why it has failed.
     if !failures.is_empty() {

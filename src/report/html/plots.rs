@@ -79,7 +79,7 @@ struct NodeSeries<'a> {
     /// Chooses the node's colour, which is thus the same in all plots.
     node_index: usize,
     node_name: &'a str,
-    points: Vec<Point>,
+    measured: MeasuredSeries<'a>,
 }
 
 /// The plots of resource use: one for each component and metric, such as etcd's memory, with a line
@@ -107,7 +107,7 @@ fn group_series_by_plot<'a>(
             series_by_plot.entry(key).or_default().push(NodeSeries {
                 node_index,
                 node_name: case.short_node_name(node),
-                points: to_points(&measured),
+                measured,
             });
         }
     }
@@ -115,9 +115,9 @@ fn group_series_by_plot<'a>(
 }
 
 /// The measured values in the unit in which they are plotted.
-fn to_points(series: &MeasuredSeries<'_>) -> Vec<Point> {
+fn to_points(series: &MeasuredSeries<'_>, max_points: usize) -> Vec<Point> {
     let mut points = Vec::new();
-    for &(time, recorded_value) in &series.values {
+    for (time, recorded_value) in series.points(max_points) {
         let value = to_display_unit(series.measure, recorded_value);
         points.push(Point { time, value });
     }
@@ -151,17 +151,20 @@ fn component_rank(component: &str) -> usize {
 impl Plot {
     /// Draws one metric of a component, with a line for each node.
     fn new(component: &str, measure: Measure, all_series: &[NodeSeries<'_>], scale: Scale) -> Self {
-        let axis_top = choose_axis_top(all_series);
         let max_points = max_points_per_line(all_series.len());
+        let points_by_line: Vec<Vec<Point>> = all_series
+            .iter()
+            .map(|series| to_points(&series.measured, max_points))
+            .collect();
+        let axis_top = choose_axis_top(&points_by_line);
 
         let mut lines = Vec::new();
-        for series in all_series {
-            let points = downsample(&series.points, max_points);
+        for (series, points) in all_series.iter().zip(&points_by_line) {
             lines.push(PlotLine {
                 node: series.node_name.to_owned(),
                 class: series.colour_class(),
-                segments: line_segments(&points, axis_top, scale),
-                peak: format_value(measure, series.peak()),
+                segments: line_segments(points, axis_top, scale),
+                peak: format_value(measure, highest_value(points)),
             });
         }
 
@@ -175,10 +178,14 @@ impl Plot {
 }
 
 /// The value at the upper edge of a plot, slightly above its highest one.
-fn choose_axis_top(all_series: &[NodeSeries<'_>]) -> f64 {
-    let peak = all_series.iter().map(NodeSeries::peak).fold(0.0, f64::max);
+fn choose_axis_top(points_by_line: &[Vec<Point>]) -> f64 {
+    let peak = highest_value(&points_by_line.concat());
     // The axis needs a positive length even if all values are zero.
     if peak > 0.0 { peak * HEADROOM } else { 1.0 }
+}
+
+fn highest_value(points: &[Point]) -> f64 {
+    points.iter().map(|point| point.value).fold(0.0, f64::max)
 }
 
 /// The more lines a plot has, the fewer points each gets, to keep the page small.
@@ -188,13 +195,6 @@ fn max_points_per_line(line_count: usize) -> usize {
 }
 
 impl NodeSeries<'_> {
-    fn peak(&self) -> f64 {
-        self.points
-            .iter()
-            .map(|point| point.value)
-            .fold(0.0, f64::max)
-    }
-
     fn colour_class(&self) -> String {
         if self.node_index < LINE_COLOURS {
             format!("n{}", self.node_index)
@@ -202,22 +202,6 @@ impl NodeSeries<'_> {
             "nx".into()
         }
     }
-}
-
-/// Reduces a line to at most `max_points` points. Neighbouring points are merged into their highest
-/// value, so that no peak is lost.
-fn downsample(points: &[Point], max_points: usize) -> Vec<Point> {
-    let chunk_size = points.len().div_ceil(max_points).max(1);
-
-    let mut merged = Vec::new();
-    for neighbours in points.chunks(chunk_size) {
-        let values = neighbours.iter().map(|point| point.value);
-        merged.push(Point {
-            time: neighbours[0].time,
-            value: values.fold(f64::MIN, f64::max),
-        });
-    }
-    merged
 }
 
 /// Splits a line wherever samples are missing for unusually long, and returns the SVG coordinates

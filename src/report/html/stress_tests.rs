@@ -88,12 +88,11 @@ fn etcd_sample(number: u64, second: u64) -> EtcdSample {
 }
 
 #[test]
-fn the_state_after_an_hour_is_hardly_larger_than_after_half_an_hour() {
+fn an_hour_takes_a_few_megabytes_and_gives_a_small_page() {
     let fixture = RunFixture::after_init(CONTROL_PLANES - 1);
     let mut run = final_state(&fixture);
     let mut seq = fixture.entries.len() as u64;
 
-    let mut sizes = Vec::new();
     for second in 60..3_660 {
         for event in (1..=CONTROL_PLANES).flat_map(|number| node_events(number, second)) {
             seq += 1;
@@ -103,11 +102,10 @@ fn the_state_after_an_hour_is_hardly_larger_than_after_half_an_hour() {
                 event,
             });
         }
-        if second == 1_860 || second == 3_659 {
-            sizes.push(format!("{run:?}").len());
-        }
     }
-    assert!(sizes[1] < sizes[0] * 3 / 2, "{sizes:?} characters");
+    // Each sample is kept, and takes several times as many characters as bytes.
+    let size = format!("{run:?}").len();
+    assert!(size < 24 << 20, "{size} characters");
 
     let case = run.cases().last().expect("a case");
     let html = render_page(&run, case, None).expect("rendered");

@@ -10,8 +10,8 @@ use super::markup_checks::assert_safe_page;
 use super::{render_index, render_page};
 use joinder_model::event::{
     CallKind, CallOutcome, ClientCall, EtcdMetrics, EtcdSample, Event, EventRecord, FaultStatus,
-    KubeadmCall, MemberId, MemberMilestone, MemberStatus, Outcome, ResourceUsage, SpanKind,
-    Verdict,
+    KubeadmCall, MemberId, MemberMilestone, MemberStatus, OldFaultIntent, Outcome, ResourceUsage,
+    SpanKind, Verdict,
 };
 use joinder_model::state::fixture::{
     RunFixture, final_state, fixture_time, make_judgement, node_name,
@@ -128,9 +128,7 @@ fn publish_fault(fixture: &mut RunFixture) {
     fixture.publish(fault_event(FaultStatus::Triggered {
         trigger: "a call".into(),
         began: fixture.now(),
-        down_nodes: vec![node_name(2)],
-        lasts_until_healed: true,
-        interrupts: true,
+        old_intent: OldFaultIntent::default(),
         in_management_cluster: false,
     }));
     fixture.publish(fault_event(FaultStatus::Confirmed {

@@ -11,7 +11,7 @@ use joinder_model::event::upstream::kubeadm::{describe_phase, failed_phase};
 use joinder_model::event::upstream::kubeadm_args::KubeadmArgs;
 use joinder_model::event::{
     Event, EventRecord, Evidence, FAST_MODE_SUMMARY, FaultStatus, Judgement, MemberId,
-    MemberMilestone, NodeReadiness, Operation, Outcome, Verdict, WatchNotice,
+    MemberMilestone, NodeReadiness, Notice, Operation, Outcome, Verdict, WatchNotice,
 };
 use joinder_model::state::{Case, CaseStatus, TaskRecord, TaskState};
 use joinder_model::text::style::{
@@ -155,6 +155,11 @@ fn cluster_change_line(event: &Event) -> Option<StyledLine> {
                 MAX_VERDICT_WIDTH,
             )))
         }
+        Event::Noticed {
+            node,
+            notice: Notice::EtcdEnded { end },
+            ..
+        } => Some(StyledLine::faint(format!("  {node}: etcd {end}"))),
         Event::InstallerErred { node, mistake } => {
             Some(StyledLine::bad(format!("  {}", mistake.describe(node))))
         }

@@ -139,9 +139,6 @@ macro_rules! expectations {
                     was_starved: context.state.measurements.starvation.is_severe_during(context.window),
                     ..Assessment::default()
                 };
-                if self.lost_writes.is_none() {
-                    assessment.lost_writes = lost_writes::find_writes_lost_in_task(context);
-                }
                 if let Some(joins) = &self.joins {
                     assessment.failed_as_expected = joins.nodes_failed_as_expected(context);
                 }

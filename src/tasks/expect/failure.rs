@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::Residues;
-use joinder_model::event::{Damage, ExpectationKey, Judgement, StepFailure, Verdict};
+use joinder_model::event::{ExpectationKey, Judgement, StepFailure, Verdict};
 
 /// The part of a task that has failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -65,8 +65,6 @@ pub struct Assessment {
     pub nodes_with_definite_error: BTreeSet<String>,
     /// The failed expectations whose failure is itself a timeout.
     pub timed_out_expectations: BTreeSet<ExpectationKey>,
-    /// The writes that a task without `lostWrites` was seen to lose.
-    pub lost_writes: Option<Damage>,
     /// Whether the machine was severely overloaded during the task.
     pub was_starved: bool,
 }

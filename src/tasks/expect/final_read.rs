@@ -2,28 +2,12 @@
 
 use std::time::Duration;
 
-use thiserror::Error;
-
 use super::{GatherContext, JudgeContext};
-use joinder_agent::{Call, CallResult};
-use joinder_cluster::agent_client::AgentError;
-use joinder_cluster::node::Node;
-use joinder_cluster::observe::LoadSettings;
+use joinder_cluster::observe::read_back_writes;
 use joinder_model::event::{ClientCall, Collected, Event, Evidence, FinalRead, NotCollected};
 
-/// Enough to read everything that was written in an hour.
-const READ_TIMEOUT: Duration = Duration::from_secs(20);
-
-#[derive(Debug, Error)]
-enum ReadError {
-    #[error(transparent)]
-    Agent(#[from] AgentError),
-    #[error("{node}: {reply:?}")]
-    UnexpectedReply {
-        node: String,
-        reply: Box<CallResult>,
-    },
-}
+/// How long etcd may need to come back after a fault.
+pub const RECOVERY_TIME: Duration = Duration::from_secs(30);
 
 /// Reads back all keys that joinder's test clients have written, and publishes the result as evidence. The
 /// expectations of a task share one read, so a second call does nothing.
@@ -32,8 +16,18 @@ pub(super) async fn read_back_test_keys(context: &GatherContext<'_>) {
         return;
     }
 
+    let case = context.case;
+    let nodes = case
+        .cluster
+        .as_ref()
+        .map_or(&[][..], |cluster| &cluster.nodes);
+    let is_kept_down = || context.read_current(|current| current.state.is_quorum_kept_down());
     let result = context
-        .query_any_member(async |node| read_test_keys(node, context).await)
+        .sample_until(
+            RECOVERY_TIME,
+            async || read_back_writes(nodes, &case.run_id, &case.events).await,
+            |result| result.is_ok() || is_kept_down(),
+        )
         .await;
     if let Ok(final_read) = &result {
         // `staleReads` checks the calls of the test clients, and should check these reads too.
@@ -53,24 +47,6 @@ fn publish_as_client_calls(reads: &[ClientCall], context: &GatherContext<'_>) {
     for call in reads {
         let event = Event::ClientCallFinished { call: call.clone() };
         context.case.events.publish(event);
-    }
-}
-
-/// Asks the agent in this node to read all keys of joinder's test clients from the node's etcd
-/// member.
-async fn read_test_keys(node: &Node, context: &GatherContext<'_>) -> Result<FinalRead, ReadError> {
-    let call = Call::FinalRead {
-        etcd: LoadSettings::etcd_access(node),
-        prefix: LoadSettings::key_prefix(&context.case.run_id),
-        node: node.name.clone(),
-    };
-
-    match node.agent().request(call, READ_TIMEOUT).await? {
-        CallResult::FinalRead { final_read } => Ok(final_read),
-        reply => Err(ReadError::UnexpectedReply {
-            node: node.name.clone(),
-            reply: Box::new(reply),
-        }),
     }
 }
 

@@ -220,44 +220,26 @@ impl<'a> GatherContext<'a> {
             .read_state(|state| self.with_judge_context(&state.cluster, Stamp::now(), read))
     }
 
-    /// Ends the gathering of evidence, and calls `judge` with the final state of the task.
-    ///
-    /// Returns `None` if the run is being stopped and that has cut a wait short, because the cluster might still have
-    /// reached the expected state.
-    pub async fn finish<T>(self, judge: impl FnOnce(&JudgeContext<'_>) -> T) -> Option<T> {
+    /// Collects what tells how the task's joins have ended.
+    pub async fn gather_results_of_joins(&self) {
         // The timed sections (spans) of a join are published slightly after its node is Ready.
         self.wait_until(SPANS_TIMEOUT, are_all_join_spans_known)
             .await;
-        if self.was_any_wait_cut_short.get() {
-            return None;
-        }
-
         // The member list shows what a failed join has left in etcd.
-        if self.read_current(has_failed_join) {
+        if !self.was_any_wait_cut_short.get() && self.read_current(has_failed_join) {
             self.publish_members().await;
         }
-
-        let task_end = self.last_wait_ended.get();
-        let final_state = self.publish_task_end_and_copy_state(task_end);
-        Some(self.with_judge_context(&final_state, task_end, judge))
     }
 
-    /// Publishes the end of the task as an event, so that a replay judges the same events as the live run. Returns the
-    /// state right after that event.
-    ///
-    /// The state is copied because judging can take seconds, and reading the shared state blocks all new events.
-    fn publish_task_end_and_copy_state(&self, task_end: Stamp) -> ClusterState {
-        // `Window` records until when the task lasted. Without `only_for`, that holds for all its expectations.
-        let event = Event::Evidence {
-            task_index: self.task_index,
-            evidence: Evidence::Window {
+    /// Publishes that the evidence is complete, upon which the task is judged. Does nothing if a stop has cut a wait short, because the
+    /// cluster might still have reached the expected state.
+    pub fn finish(self) {
+        if !self.was_any_wait_cut_short.get() {
+            self.publish(Evidence::Window {
                 only_for: None,
-                end: task_end,
-            },
-        };
-        self.case
-            .events
-            .publish_and_read(event, |state| state.cluster.clone())
+                end: self.last_wait_ended.get(),
+            });
+        }
     }
 
     /// Calls `read` with the context in which the task's expectations are judged. It takes a callback because the

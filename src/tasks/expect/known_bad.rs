@@ -6,7 +6,7 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 
 use super::{Conclusion, FailedPart, Failure, Residues};
-use joinder_model::event::{CheckId, DamageKind, Judgement, Verdict};
+use joinder_model::event::{CheckId, Harm, Judgement, Verdict};
 use joinder_model::workflow::{Residue, VersionConstraint};
 
 /// A known failure. With these versions, failing in exactly this way is `known`. Any other failure counts, and so does a pass, unless
@@ -48,8 +48,9 @@ pub struct FailurePattern {
     /// Expectations of the task that fail as a consequence, as in `[members, nodes]`. Default: none.
     #[serde(default)]
     pub also: Vec<String>,
-    /// The [damage](invariants.md#damage) that the bug does; any other fails the case. Default: the damage that `error` or `residue` may imply, with a warning.
-    pub damage: Option<Vec<DamageKind>>,
+    /// The [kinds of harm](invariants.md#kinds-of-harm) that the bug does; any other fails the case. Default: none.
+    #[serde(default)]
+    pub damage: Vec<Harm>,
 }
 
 /// The programs that a task ran with.
@@ -241,12 +242,8 @@ fn match_all_residues(residue_by_failed_join: &Residues, expected: Residue) -> B
 
 impl KnownBad {
     /// Whether this bug excuses that kind of damage once it has shown. `run`, `qualify` and `explore` all decide by this.
-    pub fn names_damage(&self, kind: DamageKind) -> bool {
-        self.fails
-            .damage
-            .iter()
-            .flatten()
-            .any(|named| *named == kind)
+    pub fn names_damage(&self, kind: Harm) -> bool {
+        self.fails.damage.iter().any(|named| named.includes(kind))
     }
 
     /// Whether the kubeadm and the etcd that ran have this known bug. If the bug lists versions

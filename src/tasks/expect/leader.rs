@@ -96,7 +96,7 @@ impl Expectation for Leader {
         let allowed = self.allowed_changes;
         let is_excess_in_task = allowed.is_too_high(changes) && !allowed.is_too_high(before_task);
         let since = context.covered_range(self.time_scope).start;
-        is_excess_in_task && !context.state.was_interrupted_since(since)
+        is_excess_in_task && !context.state.is_silence_intended_since(since)
     }
 
     fn judge(&self, context: &JudgeContext<'_>) -> Vec<Judgement> {

@@ -1,5 +1,7 @@
 //! `lostWrites`: acknowledged writes that etcd no longer has.
 
+use std::collections::BTreeSet;
+
 use async_trait::async_trait;
 use schemars::JsonSchema;
 use serde::Deserialize;
@@ -7,12 +9,13 @@ use serde::Deserialize;
 use super::register_writes::{ReadAnomaly, RegisterWrites};
 use super::{CheckContext, Conclusion, Expectation, GatherContext, JudgeContext, final_read};
 use joinder_model::event::{
-    CallKind, CallOutcome, ClientCall, Damage, DamageKind, ExpectationKey, FinalRead, Judgement,
-    Verdict, write_ids,
+    CallKind, CallOutcome, ClientCall, Damage, ExpectationKey, FinalRead, Harm, Incident,
+    IntentSource, Judgement, Verdict, write_ids,
 };
-use joinder_model::state::ClientHistory;
+use joinder_model::state::{ClientHistory, ClusterState};
 use joinder_model::workflow::When;
 use joinder_system::clock::Stamp;
+use joinder_system::time_range::TimeRange;
 
 /// A verdict lists at most this many lost writes.
 const MAX_LISTED_WRITES: usize = 5;
@@ -29,7 +32,8 @@ const MAX_EVIDENCE: usize = 20;
 /// ```
 ///
 /// After the step, joinder reads everything that its own clients have written since `init`, and compares it with the acknowledged writes.
-/// Inconclusive if etcd cannot be read, or if nothing was acknowledged.
+/// The invariant `damage-lost-writes` does that before a cluster ends; this expectation does it now, and can allow a loss.
+/// Inconclusive if etcd cannot be read within 30 s, or if nothing was acknowledged.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct LostWrites {
@@ -61,7 +65,7 @@ impl Expectation for LostWrites {
     /// acknowledged. Inconclusive if they could not be read.
     fn judge(&self, context: &JudgeContext<'_>) -> Vec<Judgement> {
         let conclusion = match final_read::find_result(context) {
-            Some(Ok(final_read)) => self.conclude(&context.state.client_history, final_read),
+            Some(Ok(final_read)) => self.conclude(context.state, final_read),
             Some(Err(error)) => {
                 Conclusion::inconclusive(format!("could not read from etcd: {error}"))
             }
@@ -77,17 +81,21 @@ impl Expectation for LostWrites {
 }
 
 impl LostWrites {
-    /// Counts the writes that etcd acknowledged during the run (`history`), and that are missing in
+    /// Counts the writes that etcd acknowledged during the run, and that are missing in
     /// the keys read back after the step (`final_read`). Too many fail the expectation. Otherwise
     /// it passes, unless some writes could not be checked.
-    fn conclude(&self, history: &ClientHistory, final_read: &FinalRead) -> Conclusion {
+    fn conclude(&self, state: &ClusterState, final_read: &FinalRead) -> Conclusion {
         let mut tally = WriteTally::default();
         // The test clients write some keys only once, and overwrite others again and again.
-        let writes = unique_writes_before(history, final_read.began);
-        tally.check_unique_keys(writes, history, final_read);
-        tally.check_overwritten_keys(history, final_read);
+        tally.check_unique_keys(state, final_read, |source| {
+            // What this expectation allows, it counts itself.
+            !matches!(source, IntentSource::Expectation { .. })
+        });
+        if tally.discarded_otherwise == 0 {
+            tally.check_overwritten_keys(&state.client_history, final_read);
+        }
 
-        let inconclusive_reasons = tally.inconclusive_reasons(history);
+        let inconclusive_reasons = tally.inconclusive_reasons();
         let verdict = if tally.lost.len() > self.max {
             Verdict::Fail
         } else if inconclusive_reasons.is_empty() {
@@ -107,49 +115,40 @@ impl LostWrites {
     }
 }
 
-/// Reads the clients' writes back after a step without `lostWrites`, so that neither its success nor an excuse for its failure hides their loss.
-pub async fn look_for_lost_writes(context: &GatherContext<'_>) {
-    let can_be_read = context.read_current(|current| {
-        let state = current.state;
-        state
-            .etcd_write_gap
-            .has_acknowledgement_after(current.window.start)
-            && state.has_leader_report_at(state.now)
-    });
-    if can_be_read {
-        final_read::read_back_test_keys(context).await;
-    }
+/// What a read shows of the writes that were acknowledged before it.
+pub(crate) struct WriteCount {
+    pub(crate) acknowledged: usize,
+    pub(crate) loss: Option<Loss>,
 }
 
-/// Only writes that were acknowledged during the task count, because an earlier task may have deleted the others on purpose.
-pub(super) fn find_writes_lost_in_task(context: &JudgeContext<'_>) -> Option<Damage> {
-    let final_read = final_read::find_result(context)?.as_ref().ok()?;
-    find_lost_writes(
-        &context.state.client_history,
-        final_read,
-        context.window.start,
-    )
+pub(crate) struct Loss {
+    pub(crate) damage: Damage,
+    /// Without the details.
+    pub(crate) summary: String,
 }
 
-/// The damage if `final_read` lacks a write that was acknowledged at `since` or later.
-pub(crate) fn find_lost_writes(
-    history: &ClientHistory,
-    final_read: &FinalRead,
-    since: Stamp,
-) -> Option<Damage> {
-    let mut writes = unique_writes_before(history, final_read.began);
-    writes.retain(|write| write.acknowledged_at >= since);
-
+/// Finds the writes that `read` lacks, and that nobody has discarded on purpose.
+pub(crate) fn find_lost_writes(state: &ClusterState, read: &FinalRead) -> WriteCount {
     let mut tally = WriteTally::default();
-    tally.check_unique_keys(writes, history, final_read);
-    (!tally.lost.is_empty()).then(|| Damage {
-        kind: DamageKind::LostWrites,
-        since,
-        node: None,
-        description: tally.describe(),
-        summary: Some(tally.summarize()),
-        evidence: tally.cited_events(),
-    })
+    tally.check_unique_keys(state, read, |_| true);
+
+    let loss = tally.last_loss.map(|time| Loss {
+        summary: tally.summarize(),
+        damage: Damage {
+            // Whatever has lost a write came after it, and mostly right after the last one.
+            incident: Incident {
+                harm: Harm::LostWrites,
+                nodes: tally.nodes_with_loss.iter().cloned().collect(),
+                time: TimeRange::new(time, time),
+            },
+            description: tally.describe(),
+            evidence: tally.cited_events(),
+        },
+    });
+    WriteCount {
+        acknowledged: tally.acknowledged,
+        loss,
+    }
 }
 
 struct LostWrite {
@@ -163,34 +162,46 @@ struct WriteTally {
     /// Of a register, only the last write counts.
     acknowledged: usize,
     lost: Vec<LostWrite>,
+    /// The members that have acknowledged the lost unique keys, and when the last of those was acknowledged.
+    nodes_with_loss: BTreeSet<String>,
+    last_loss: Option<Stamp>,
     /// Writes that came after a backup, and are gone because it was restored.
     undone_by_restore: usize,
+    discarded_otherwise: usize,
     unread_keys: Vec<String>,
 }
 
 impl WriteTally {
     /// Checks the keys that joinder's test clients write only once, each made of a client's prefix
     /// and a number. Every write that was acknowledged before the final read began must be in that
-    /// read, unless a restore from a backup has undone it.
+    /// read, unless a source that `is_excuse` accepts has discarded it.
     fn check_unique_keys(
         &mut self,
-        writes: Vec<UniqueWrite<'_>>,
-        history: &ClientHistory,
+        state: &ClusterState,
         final_read: &FinalRead,
+        is_excuse: impl Fn(&IntentSource) -> bool,
     ) {
-        for write in writes {
-            self.acknowledged += 1;
-            if has_unique_key(final_read, write.prefix, write.number) {
-                continue;
-            }
+        for (prefix, writes) in &state.client_history.unique_writes {
+            let node = write_ids::node_of_prefix(prefix);
+            for write in writes.iter().filter(|write| write.ended < final_read.began) {
+                self.acknowledged += 1;
+                if has_unique_key(final_read, prefix, write.number) {
+                    continue;
+                }
 
-            if history.is_undone(write.acknowledged_at) {
-                self.undone_by_restore += 1;
-            } else {
-                self.lost.push(LostWrite {
-                    description: format!("{}{}", write.prefix, write.number),
-                    event_number: write.event_number,
-                });
+                let mut sources = state.find_who_discards(node, write.ended);
+                match sources.find(|source| is_excuse(source)) {
+                    Some(IntentSource::Restore) => self.undone_by_restore += 1,
+                    Some(_) => self.discarded_otherwise += 1,
+                    None => {
+                        self.nodes_with_loss.insert(node.to_owned());
+                        self.last_loss = self.last_loss.max(Some(write.ended));
+                        self.lost.push(LostWrite {
+                            description: format!("{prefix}{}", write.number),
+                            event_number: write.seq,
+                        });
+                    }
+                }
             }
         }
     }
@@ -267,6 +278,10 @@ impl WriteTally {
                 self.undone_by_restore
             );
         }
+        if self.discarded_otherwise > 0 {
+            let count = self.discarded_otherwise;
+            text = format!("{text}; in addition, {count} were discarded on purpose");
+        }
         text
     }
 
@@ -276,47 +291,16 @@ impl WriteTally {
     }
 
     /// Returns the reasons why more writes may have been lost than this tally has found.
-    fn inconclusive_reasons(&self, history: &ClientHistory) -> Vec<String> {
+    fn inconclusive_reasons(&self) -> Vec<String> {
         let mut reasons = Vec::new();
         if self.acknowledged == 0 {
             reasons.push("no write was acknowledged".to_owned());
-        }
-        if history.dropped_unique_writes > 0 {
-            reasons.push(format!(
-                "{} more were not recorded",
-                history.dropped_unique_writes
-            ));
         }
         if !self.unread_keys.is_empty() {
             reasons.push(format!("{} could not be read", self.unread_keys.join(", ")));
         }
         reasons
     }
-}
-
-/// An acknowledged write to a key that consists of a client's prefix and a number.
-struct UniqueWrite<'a> {
-    prefix: &'a str,
-    number: u64,
-    acknowledged_at: Stamp,
-    event_number: u64,
-}
-
-/// Returns the writes to unique keys, each made of a prefix and a number, that etcd acknowledged before this time.
-fn unique_writes_before(history: &ClientHistory, time: Stamp) -> Vec<UniqueWrite<'_>> {
-    let mut unique_writes = Vec::new();
-    // The history only keeps those writes to unique keys that were acknowledged.
-    for (prefix, writes) in &history.unique_writes {
-        for write in writes.iter().filter(|write| write.ended < time) {
-            unique_writes.push(UniqueWrite {
-                prefix,
-                number: write.number,
-                acknowledged_at: write.ended,
-                event_number: write.seq,
-            });
-        }
-    }
-    unique_writes
 }
 
 /// Whether the final read has found the key with this prefix and number. It has the numbers of each prefix as sorted
@@ -343,7 +327,6 @@ mod tests {
     use joinder_model::event::{
         CallKind, ClientCall, Collected, Event, Evidence, NotCollected, Operation,
     };
-    use joinder_model::state::ClusterState;
 
     const LAST_VALUE: Option<u64> = Some(10_001);
 
@@ -364,6 +347,7 @@ mod tests {
     /// Writes of the numbered keys 1 to 9, the sixth with an unknown result, and two writes of a register.
     fn state_with_writes() -> ClusterState {
         let mut state = ClusterState::default();
+        state.nodes.entry("cp-1".into()).or_default();
         for number in 1..10 {
             let mut write = call(
                 CallKind::Write,

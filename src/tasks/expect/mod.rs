@@ -40,6 +40,7 @@ mod write_gap;
 
 pub(crate) use check_context::{CheckContext, StepKind};
 pub use failure::{Assessment, FailedPart, Failure};
+pub use final_read::RECOVERY_TIME;
 pub use gather_context::GatherContext;
 pub use join_results::{Residues, describe_residues};
 pub(crate) use joins::Joins;
@@ -47,7 +48,6 @@ pub use judge_context::{JudgeContext, RunningVersions};
 pub use known_bad::{Affected, Build, Builds, KnownBad};
 pub use known_bad::{FailedTask, TaskPass};
 pub(crate) use lost_writes::find_lost_writes;
-pub use lost_writes::look_for_lost_writes;
 pub use members::Members;
 pub use nodes::NodesReady;
 pub use state::{Difference, ExpectedState, describe_differences};

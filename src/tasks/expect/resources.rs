@@ -1,6 +1,8 @@
 //! `resources`: the resource use of nodes' components.
 
 mod amount;
+#[cfg(test)]
+mod sample_tests;
 mod unmeasured;
 
 use std::time::Duration;
@@ -15,7 +17,7 @@ use joinder_model::event::{CheckId, ExpectationKey, Judgement};
 use joinder_model::state::Measure;
 use joinder_model::workflow::{DurationSpec, Size, When};
 
-/// How long to wait until each node has been measured in a short task.
+/// How long to wait for a sample from after the step. Nodes send one each second.
 const MEASUREMENT_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// How much memory, CPU time, network and disk the components of nodes use.
@@ -36,8 +38,10 @@ const MEASUREMENT_TIMEOUT: Duration = Duration::from_secs(3);
 ///       kube-apiserver: {rss: {max: 1GiB}}
 /// ```
 ///
-/// Measured in each node once per second. Inconclusive if a node that runs the component was not measured, or if etcd lacks the metric. With
-/// `ratioTo`, nodes on which the component starts during the task are left out.
+/// Measured in each node once per second. The task waits up to 3 s for a sample from after its step, unless the component has ended.
+/// Inconclusive if that sample is missing or if etcd lacks the metric, but an amount that is already too high fails. A node that the workflow
+/// has removed or keeps down is judged by the samples that it has. With `ratioTo`, nodes on which the component starts during the task are
+/// left out.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
 pub struct Resources {
@@ -65,6 +69,20 @@ impl Resources {
         components
             .into_iter()
             .filter_map(|(component, bounds)| Some((component, bounds.as_ref()?)))
+    }
+
+    /// Whether waiting for more samples is of no use. A failure is conclusive at once, but its
+    /// amount is only complete with a sample from after the step.
+    fn has_all_samples(&self, context: &JudgeContext<'_>) -> bool {
+        for (component, component_bounds) in self.bounds_by_component() {
+            for (measure, bounds) in component_bounds.by_measure() {
+                let query = bounds.query(component, measure, context);
+                if query.awaits_fresh_sample() {
+                    return false;
+                }
+            }
+        }
+        self.is_conclusive(context)
     }
 }
 
@@ -118,11 +136,11 @@ impl Expectation for Resources {
         descriptions.join("; ")
     }
 
-    /// Waits briefly until each node has been measured, because a task can be shorter than the
-    /// interval between two measurements.
+    /// Waits briefly until each node has been measured after the step, because much can happen in
+    /// the interval between two measurements.
     async fn gather(&self, context: &GatherContext<'_>) {
         context
-            .wait_until(MEASUREMENT_TIMEOUT, |current| self.is_conclusive(current))
+            .wait_until(MEASUREMENT_TIMEOUT, |current| self.has_all_samples(current))
             .await;
     }
 
@@ -310,7 +328,7 @@ mod tests {
             etcd: Some(serde_saphyr::from_str(amounts).expect("bounds")),
             ..Resources::default()
         };
-        judge_first(&expected, &measured_state(), between_seconds(10, 20), &[])
+        judge_first(&expected, &measured_state(), between_seconds(10, 12), &[])
     }
 
     #[test]

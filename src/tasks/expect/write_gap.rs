@@ -14,7 +14,7 @@ use serde::Deserialize;
 use self::gap_judge::{GapJudge, GapKind};
 use super::{CheckContext, Expectation, GatherContext, JudgeContext, TimeScope};
 use joinder_model::event::{CheckId, ExpectationKey, Judgement};
-use joinder_model::state::{MAX_TIME_WITHOUT_WRITE, VotersAddedBy};
+use joinder_model::state::MAX_TIME_WITHOUT_WRITE;
 use joinder_model::workflow::{Bounds, DurationSpec, When};
 
 /// The longest time in which no write to etcd is acknowledged, while there should be a quorum.
@@ -34,8 +34,8 @@ use joinder_model::workflow::{Bounds, DurationSpec, When};
 /// range, because the result of a write between two calls is unknown. Inconclusive if a bound is within the range, if no client wrote, or
 /// if the gap was long and the machine was busy.
 ///
-/// If a gap is still open when the step ends, joinder waits until it ends or exceeds its bound, unless a fault is active or a step has
-/// stopped the quorum.
+/// If a gap is still open when the step ends, joinder waits until it ends or exceeds its bound, unless the workflow intends the outage of
+/// the quorum or of the API servers.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct WriteGap {
@@ -112,8 +112,7 @@ impl WriteGap {
     /// Whether no write has succeeded since the step, although nothing keeps the cluster down on purpose.
     fn awaits_end_of_gap(&self, context: &JudgeContext<'_>) -> bool {
         let state = context.state;
-        if state.active_fault().is_some() || state.is_quorum_stopped_by_steps(VotersAddedBy::Steps)
-        {
+        if state.is_quorum_kept_down() || state.is_api_kept_down(context.topology.endpoint_node()) {
             return false;
         }
 
@@ -214,8 +213,8 @@ mod tests {
         empty_sample, judge_all, judge_first, strings, verdicts_of, voter,
     };
     use joinder_model::event::{
-        CallKind, CallOutcome, ClientCall, EtcdSample, Event, FaultStatus, Member, MemberId,
-        MemberStatus, NodeChange, Verdict,
+        CallKind, CallOutcome, ClientCall, EtcdSample, Harm, IntentSource, Member, MemberId,
+        MemberStatus, Verdict,
     };
     use joinder_model::state::ClusterState;
 
@@ -291,20 +290,17 @@ mod tests {
         state_with(&writes_with_outage(3_000))
     }
 
-    fn change_second_node(state: &mut ClusterState, ms: u64, change: NodeChange) {
-        apply_event(
-            state,
-            ms,
-            at_ms(ms),
-            Event::NodeChanged {
-                node: "cp-2".into(),
-                change,
-            },
-        );
+    fn keep_down(state: &mut ClusterState, ms: u64, nodes: &[&str]) {
+        let event = IntentSource::Step.begin(strings(nodes), &[Harm::Outage], at_ms(ms));
+        apply_event(state, ms, at_ms(ms), event);
+    }
+
+    fn release(state: &mut ClusterState, ms: u64) {
+        apply_event(state, ms, at_ms(ms), IntentSource::Step.end(None));
     }
 
     fn stop_second_member(state: &mut ClusterState, ms: u64) {
-        change_second_node(state, ms, NodeChange::EtcdStopped { began: at_ms(ms) });
+        keep_down(state, ms, &["cp-2"]);
     }
 
     fn answer_of_second_member(ms: u64) -> EtcdSample {
@@ -315,28 +311,6 @@ mod tests {
         EtcdSample {
             status: Some(status),
             ..empty_sample(at_ms(ms))
-        }
-    }
-
-    fn apply_fault(state: &mut ClusterState, ms: u64, status: FaultStatus) {
-        let event = Event::FaultChanged {
-            task_index: 3,
-            id: "cut".into(),
-            node: String::new(),
-            description: "cut".into(),
-            status,
-        };
-        apply_event(state, ms, at_ms(ms), event);
-    }
-
-    fn fault_taking_down(nodes: &[&str]) -> FaultStatus {
-        FaultStatus::Triggered {
-            trigger: "x".into(),
-            began: at_ms(9_900),
-            down_nodes: strings(nodes),
-            lasts_until_healed: true,
-            interrupts: true,
-            in_management_cluster: false,
         }
     }
 
@@ -560,7 +534,7 @@ mod tests {
     fn a_stopped_voter_counts_separately_if_it_costs_the_quorum() {
         let mut state = state_with_outage();
         stop_second_member(&mut state, 9_900);
-        change_second_node(&mut state, 11_000, NodeChange::EtcdStarted);
+        release(&mut state, 11_000);
         state.apply_sample(20_000, "cp-2", &answer_of_second_member(10_950));
         state.apply_sample(20_001, "cp-2", &answer_of_second_member(12_900));
         assert_eq!(
@@ -593,7 +567,7 @@ mod tests {
         state.apply_sample(20_000, "cp-2", &answer_of_second_member(9_950));
         assert_eq!(verdicts(&expected, &state), [Verdict::Pass, Verdict::Pass]);
 
-        change_second_node(&mut state, 11_000, NodeChange::EtcdStarted);
+        release(&mut state, 11_000);
         state.apply_sample(20_001, "cp-2", &answer_of_second_member(11_100));
         assert_eq!(
             judge(&expected, &state).verdict,
@@ -605,15 +579,15 @@ mod tests {
     #[test]
     fn a_fault_takes_quorum_away_until_it_is_healed_and_the_member_answers() {
         let mut disconnected = state_with_outage();
-        apply_fault(&mut disconnected, 10_000, fault_taking_down(&["cp-2"]));
+        keep_down(&mut disconnected, 9_900, &["cp-2"]);
         // A disconnected member still answers within its node.
         disconnected.apply_sample(20_000, "cp-2", &answer_of_second_member(11_000));
-        apply_fault(&mut disconnected, 12_500, FaultStatus::Healed);
+        release(&mut disconnected, 12_500);
         disconnected.apply_sample(20_001, "cp-2", &answer_of_second_member(13_000));
         assert_eq!(judge(&max_gap(500), &disconnected).verdict, Verdict::Pass);
 
         let mut unrelated = state_with_outage();
-        apply_fault(&mut unrelated, 10_000, fault_taking_down(&[]));
+        keep_down(&mut unrelated, 9_900, &[]);
         assert_eq!(
             judge(&max_gap(500), &unrelated).verdict,
             Verdict::Fail,

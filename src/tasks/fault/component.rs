@@ -1,6 +1,7 @@
 //! The processes that a fault can name.
 
 use joinder_containers::image::CONTROL_PLANE_MANAGER;
+use joinder_model::event::Harm;
 use joinder_model::workflow::Selector;
 use joinder_system::string_enum;
 
@@ -33,6 +34,19 @@ impl Component {
 
     pub(super) fn is_in_management_cluster(self) -> bool {
         self == Self::CapiControlPlaneManager
+    }
+
+    /// What it does to a node if this is killed, paused or restarted. The kubelet kills a process that stays paused.
+    pub(super) fn harm_of_stop(self) -> &'static [Harm] {
+        match self {
+            Self::Node | Self::Etcd => &Harm::OF_STOP,
+            Self::KubeApiserver => &[Harm::ApiOutage],
+            Self::Kubelet => &[Harm::Disruption],
+            Self::Kubeadm
+            | Self::KubeControllerManager
+            | Self::KubeScheduler
+            | Self::CapiControlPlaneManager => &[],
+        }
     }
 
     /// `etcd on cp2`; for a whole node only `cp2`.

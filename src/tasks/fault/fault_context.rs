@@ -10,8 +10,10 @@ use tokio_util::sync::CancellationToken;
 use super::{Component, InjectError};
 use joinder_cluster::node::Node;
 use joinder_cluster::{Cluster, Host, SelectError, select_nodes};
+use joinder_model::event::{Harm, IntentSource};
 use joinder_model::state::Bus;
 use joinder_model::workflow::Selector;
+use joinder_system::clock::Stamp;
 use joinder_system::lock;
 
 /// How much of a fault's key is kept in the names of tables and files.
@@ -90,6 +92,25 @@ impl FaultContext {
             .into_iter()
             .flat_map(|host| self.shared.cluster.network.interface_addresses(host))
             .collect()
+    }
+
+    /// Publishes the harm that the fault is about to do. It ends when the fault is undone.
+    pub(super) fn intend(&self, nodes: &[Arc<Node>], harm: &[Harm]) {
+        if !nodes.is_empty() && !harm.is_empty() {
+            let event = self.source().begin(node_names(nodes), harm, Stamp::now());
+            self.shared.events.publish(event);
+        }
+    }
+
+    pub(super) fn end_intents(&self) {
+        self.shared.events.publish(self.source().end(None));
+    }
+
+    fn source(&self) -> IntentSource {
+        IntentSource::Fault {
+            index: self.shared.task_index,
+            id: self.id.clone(),
+        }
     }
 
     /// The nodes that a selector selects now; an error if it selects no node.

@@ -12,21 +12,9 @@ use super::{InjectError, NodeErrors};
 /// For one command in a node.
 pub(super) const COMMAND_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Nodes whose etcd members cannot serve because of a fault.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct Outage {
-    pub(super) nodes: Vec<String>,
-    /// Otherwise the members recover by themselves.
-    pub(super) lasts_until_healed: bool,
-}
-
 /// An injected fault.
 #[async_trait]
 pub(super) trait Guard: Send + Sync {
-    fn outage(&self) -> Outage {
-        Outage::default()
-    }
-
     /// Evidence that the fault took effect; `None` as long as it is missing.
     async fn proof(&self) -> Option<String>;
 

@@ -15,8 +15,10 @@ use tokio_util::sync::CancellationToken;
 
 use super::event_counter::{EventCounter, Occurrence};
 use super::proxies::Proxy;
-use super::{Fault, FaultContext, Guard, InjectError, NodeErrors, Target, Until};
-use joinder_model::event::{CheckId, Event, EventRecord, FaultStatus, Judgement, Verdict};
+use super::{Fault, FaultContext, Guard, InjectError, NodeErrors, Until};
+use joinder_model::event::{
+    CheckId, Event, EventRecord, FaultStatus, Judgement, OldFaultIntent, Verdict,
+};
 use joinder_model::state::Bus;
 use joinder_system::clock::{Stamp, human_duration};
 
@@ -189,11 +191,7 @@ impl Lifecycle {
         let status = FaultStatus::Triggered {
             trigger: format!("a call of kubeadm on {}", calling_node.unwrap_or_default()),
             began: Stamp::now(),
-            // Such a fault only affects kubeadm's calls: no etcd member goes down, and no process or network is
-            // interrupted.
-            down_nodes: Vec::new(),
-            lasts_until_healed: false,
-            interrupts: false,
+            old_intent: OldFaultIntent::default(),
             in_management_cluster: false,
         };
         self.report_status_on(calling_node, status);
@@ -213,11 +211,15 @@ impl Lifecycle {
         let injected = match injection {
             Ok(injected) => injected,
             Err(error) => {
+                self.context.end_intents();
                 self.report_inject_error(&error, calling_node, proxy_errors.as_ref());
                 return;
             }
         };
-        self.report_injection(injected.as_ref(), trigger, began);
+        self.report_injection(trigger, began);
+        if !action.needs_healing() {
+            self.context.end_intents();
+        }
 
         let evidence = self
             .find_evidence_during_step(injected.as_ref(), calling_node)
@@ -302,16 +304,12 @@ impl Lifecycle {
         self.report_status(FaultStatus::Armed);
     }
 
-    /// Publishes that the fault was injected, what triggered it, and which etcd members it takes down.
-    fn report_injection(&self, injected: &dyn Guard, trigger: &Occurrence, began: Stamp) {
-        let etcd_outage = injected.outage();
-        let targets = self.fault.action.implementation().targets();
+    /// Publishes that the fault was injected, and what triggered it.
+    fn report_injection(&self, trigger: &Occurrence, began: Stamp) {
         let status = FaultStatus::Triggered {
             trigger: trigger.description.clone(),
             began,
-            down_nodes: etcd_outage.nodes,
-            lasts_until_healed: etcd_outage.lasts_until_healed,
-            interrupts: targets.iter().any(Target::is_process_or_network),
+            old_intent: OldFaultIntent::default(),
             in_management_cluster: self.fault.is_in_management_cluster(),
         };
         self.report_status_on(trigger.calling_node.as_deref(), status);
@@ -348,7 +346,10 @@ impl Lifecycle {
 
     fn report_healing(&self, heal_errors: Option<&NodeErrors>) {
         let status = match heal_errors {
-            None => FaultStatus::Healed,
+            None => {
+                self.context.end_intents();
+                FaultStatus::Healed
+            }
             Some(errors) => FaultStatus::Failed {
                 reason: format!("it could not be healed: {errors}"),
             },

@@ -35,7 +35,7 @@ use checker::CheckContext;
 use component::Component;
 use fault_context::FaultContext;
 use fault_errors::{InjectError, NodeErrors, NotApplicable};
-use guard::{COMMAND_TIMEOUT, Guard, Outage, heal_after_failure, join_proofs, join_results};
+use guard::{COMMAND_TIMEOUT, Guard, heal_after_failure, join_proofs, join_results};
 use processes::{Signal, SignalledProcesses};
 use scripts::{ScriptFailure, Scripts};
 use target::Target;

@@ -8,7 +8,7 @@ use async_trait::async_trait;
 use futures_util::future::join_all;
 
 use super::fault_context::node_names;
-use super::{COMMAND_TIMEOUT, Component, Guard, InjectError, NodeErrors, Outage, join_results};
+use super::{COMMAND_TIMEOUT, Component, Guard, InjectError, NodeErrors, join_results};
 use joinder_cluster::agent_client::AgentError;
 use joinder_cluster::node::Node;
 use joinder_system::wait::{Attempt, WaitOptions, wait};
@@ -131,23 +131,6 @@ impl SignalledProcesses {
 
 #[async_trait]
 impl Guard for SignalledProcesses {
-    /// The nodes whose etcd member is down because of the signal. After a signal that has to be undone, such as
-    /// SIGSTOP, they stay down until the fault is healed.
-    fn outage(&self) -> Outage {
-        let nodes = match self.component {
-            Component::Etcd => self
-                .by_node
-                .iter()
-                .map(|processes| processes.node.name.clone())
-                .collect(),
-            _ => Vec::new(),
-        };
-        Outage {
-            nodes,
-            lasts_until_healed: self.signal.undone_by.is_some(),
-        }
-    }
-
     /// Polls the nodes until all of them show the signal's effect, and describes it, as in "etcd on cp2 (process 12)
     /// is paused". Returns `None` if that takes too long.
     async fn proof(&self) -> Option<String> {

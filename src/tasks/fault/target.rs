@@ -88,10 +88,6 @@ impl Target {
         matches!(self.resource, Resource::Component(_) | Resource::File(_))
     }
 
-    pub(super) fn is_process_or_network(&self) -> bool {
-        !matches!(self.resource, Resource::File(_))
-    }
-
     /// The name of the affected process or file if only control planes have it; `None` if workers have it too.
     pub(super) fn control_plane_resource(&self) -> Option<&str> {
         match &self.resource {

@@ -245,7 +245,7 @@ impl<Check: JoinCheck> Rule for AfterJoin<Check> {
 /// shortly before it that the cluster may still have been recovering.
 fn was_recently_disturbed(state: &ClusterState, inspection_began: Stamp) -> bool {
     let recovery_time = state.extend_for_slow_machine(RECOVERY_TIME);
-    state.was_interrupted_since(inspection_began.before(recovery_time))
+    state.is_silence_intended_since(inspection_began.before(recovery_time))
 }
 
 fn violation_for_flaws(node: &str, flaws: &[String], seq: u64) -> Violation {

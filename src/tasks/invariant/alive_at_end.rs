@@ -1,38 +1,104 @@
 //! When a cluster is deleted or its case ends, etcd has a quorum and the API serves a write.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 
 use super::prober::{probe_from, retry};
-use super::{Invariant, InvariantInfo, ProbeRule, Prober};
+use super::{
+    Invariant, InvariantInfo, ProbeRule, Prober, Rule, RuleContext, RuleResult, Violation,
+};
+use crate::expect::RECOVERY_TIME;
 use joinder_agent::Probe;
 use joinder_cluster::Cluster;
 use joinder_cluster::node::Node;
-use joinder_model::event::{ProbeFailure, ProbeProblems, ProbeResult};
+use joinder_model::event::upstream::etcd::{Alarm, quorum};
+use joinder_model::event::{EventRecord, Harm, Incident, ProbeFailure, ProbeProblems, ProbeResult};
+use joinder_model::state::ClusterState;
+use joinder_system::time_range::TimeRange;
 
 pub(super) const INFO: InvariantInfo = InvariantInfo {
     requirement: "at the end, etcd has a quorum and the API serves a write",
     evidence: "before the cluster is deleted or kept: a linearizable read from any member, and a write of the ConfigMap `joinder-probe` through the cluster's endpoint",
-    tolerance: "30 s; [an outage that the workflow declares](#the-cluster-is-alive-at-the-end)",
+    tolerance: "30 s; not after a failed task, unless that is an installer",
     inconclusive_if: "a running node could not be asked and no other one succeeded, or it failed on a busy machine",
     origin: "`write-gap` only applies while there is a quorum",
     advice: "look at the logs of etcd and the API servers, and at what the last tasks have changed",
     ..InvariantInfo::DEFAULTS
 };
 
-const RECOVERY_TIME: Duration = Duration::from_secs(30);
+#[derive(Default)]
+pub(super) struct AliveAtEnd(ProbeRule);
 
-pub(super) type AliveAtEnd = ProbeRule;
+impl Rule for AliveAtEnd {
+    fn check_event(
+        &mut self,
+        record: &EventRecord,
+        context: &RuleContext,
+    ) -> Result<(), Violation> {
+        let result = self.0.check_event(record, context);
+        result.map_err(|violation| violation.with_incident(describe_outage(context)))
+    }
 
-/// Tries whether the cluster is alive, unless there is an `exemption`: a reason why it does not have to be.
-pub async fn probe_cluster_at_end(
-    prober: Prober<'_>,
-    cluster: &Cluster,
-    exemption: Option<String>,
-) {
+    fn final_result(&self, context: &RuleContext) -> RuleResult {
+        self.0.final_result(context)
+    }
+}
+
+/// Which nodes are down, and since when.
+fn describe_outage(context: &RuleContext) -> Incident {
+    let state = context.state;
+    let voters = Vec::from_iter(state.voter_nodes());
+    let api_servers = state.api_server_nodes(context.setup.endpoint_node.as_deref());
+    // If the API is meant to be down, only the quorum was tried.
+    let has_quorum = (voters.is_empty() || !state.serving_voter_nodes().is_empty())
+        && !state.is_api_kept_down(context.setup.endpoint_node.as_deref());
+
+    let (harm, nodes, writes) = if has_quorum && !api_servers.is_empty() {
+        (Harm::ApiOutage, api_servers, &state.api_write_gap)
+    } else {
+        let mut silent = voters.clone();
+        silent.retain(|node| !state.is_answering(node));
+        // If enough voters still respond, they are cut off from each other.
+        let explains_outage = voters.len() - silent.len() < quorum(voters.len());
+        let nodes = if explains_outage { silent } else { voters };
+        (Harm::Outage, nodes, &state.etcd_write_gap)
+    };
+
+    let since = writes.last_acknowledgement().unwrap_or(state.now);
+    let time = TimeRange::new(since, since);
+    Incident { harm, nodes, time }
+}
+
+/// Why a cluster does not have to be alive now, so that no time is spent on waiting for it.
+fn find_exemption(prober: Prober<'_>, state: &ClusterState) -> Option<&'static str> {
+    let invariants = prober.invariants;
+    if !state.is_initialized() {
+        Some("the cluster was not initialized")
+    } else if invariants.violated.contains(&Invariant::AliveAtEnd) {
+        None
+    } else if state.is_quorum_kept_down() {
+        Some("the workflow intends the outage of etcd's quorum")
+    } else if invariants.accepts_violation_of(Invariant::NoAlarm) && has_alarm(state) {
+        Some("etcd has an alarm, which the workflow accepts")
+    } else {
+        None
+    }
+}
+
+fn has_alarm(state: &ClusterState) -> bool {
+    state
+        .voter_reports()
+        .flat_map(|voter| &voter.status.value.errors)
+        .any(|error| Alarm::parse(error).is_some())
+}
+
+/// Tries whether the cluster is alive, unless its outage is intended, or there is a `failure` that has ended its tasks.
+pub async fn probe_cluster_at_end(prober: Prober<'_>, cluster: &Cluster, failure: Option<&str>) {
+    let events = &prober.case.events;
+    let exemption =
+        failure.or_else(|| events.read_state(|state| find_exemption(prober, &state.cluster)));
     let external_etcd = prober
         .case
         .kubeadm_overrides
@@ -45,12 +111,20 @@ pub async fn probe_cluster_at_end(
         external_etcd.is_none() && cluster.external_etcd.is_none() && !has_installers_etcd;
     let has_own_etcd = has_stacked_etcd || !cluster.etcd_service_nodes().is_empty();
 
+    let endpoint_node = prober.case.topology.endpoint_node();
+    let needs_api = !cluster.is_etcd_only()
+        && (prober.invariants.violated.contains(&Invariant::AliveAtEnd)
+            || !events.read_state(|state| state.cluster.is_api_kept_down(endpoint_node)));
+
     let probe = async {
         match exemption {
-            Some(reason) => Err(ProbeFailure::NotApplicable(reason)),
+            None if !has_own_etcd && !needs_api => Err(ProbeFailure::not_applicable(
+                "the workflow intends the outage of the API servers",
+            )),
+            Some(reason) => Err(ProbeFailure::not_applicable(reason)),
             None => {
                 retry(RECOVERY_TIME, async || {
-                    check_alive(cluster, has_own_etcd).await
+                    check_alive(cluster, has_own_etcd, needs_api).await
                 })
                 .await
             }
@@ -59,7 +133,7 @@ pub async fn probe_cluster_at_end(
     prober.run(Invariant::AliveAtEnd, probe).await;
 }
 
-async fn check_alive(cluster: &Cluster, has_own_etcd: bool) -> ProbeResult {
+async fn check_alive(cluster: &Cluster, has_own_etcd: bool, needs_api: bool) -> ProbeResult {
     let mut successes = Vec::new();
     if has_own_etcd {
         require_any(
@@ -70,7 +144,7 @@ async fn check_alive(cluster: &Cluster, has_own_etcd: bool) -> ProbeResult {
         .await?;
         successes.push("etcd has a quorum");
     }
-    if !cluster.is_etcd_only() {
+    if needs_api {
         require_any(
             cluster.control_planes(),
             "the API serves no write",

@@ -1,10 +1,11 @@
 //! All invariants of a case: each event is applied once, and each invariant gets one verdict.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use super::watched_cluster::WatchedClusterChecks;
 use super::{CaseSetup, Invariant, Invariants, Rule, RuleContext, RuleResult, Violation};
-use joinder_model::event::{DamageKind, EventRecord, Judgement, Verdict};
+use joinder_model::event::{Damage, EventRecord, Incident, Judgement, Verdict};
 use joinder_model::state::{ClusterState, UnwatchedMember};
 use joinder_system::time_range::TimeRange;
 
@@ -16,14 +17,13 @@ const MAX_EVIDENCE: usize = 8;
 
 /// Checks the invariants of a case.
 pub struct InvariantChecker {
-    /// Those that are enabled and have not been violated yet.
-    unviolated_rules: Vec<(Invariant, Box<dyn Rule>)>,
+    /// Those that are enabled.
+    rules: Vec<(Invariant, Box<dyn Rule>)>,
+    violated: BTreeSet<Invariant>,
     setup: CaseSetup,
-    /// Those that the workflow expects to be violated.
-    expected_violations: Vec<Invariant>,
+    settings: Invariants,
     /// `None` unless commands create the cluster.
     watched: Option<WatchedClusterChecks>,
-    accepts_lost_writes: bool,
 }
 
 /// The verdict on an invariant.
@@ -38,6 +38,8 @@ pub struct InvariantVerdict {
     pub was_starved: bool,
     /// Whether the violation is that something was too slow.
     pub is_timeout: bool,
+    /// The harm that a violation shows, if a workflow can intend that.
+    pub incident: Option<Incident>,
 }
 
 impl InvariantChecker {
@@ -47,118 +49,126 @@ impl InvariantChecker {
             .map(|invariant| (invariant, invariant.new_rule()))
             .collect();
         Self {
-            unviolated_rules: rules,
+            rules,
+            violated: BTreeSet::new(),
             watched: setup.watch.clone().map(WatchedClusterChecks::new),
-            accepts_lost_writes: settings.accepts_damage(DamageKind::LostWrites),
             setup,
-            expected_violations: settings.violated.clone(),
+            settings: settings.clone(),
         }
     }
 
     /// Checks the next event against all invariants that still hold, and returns the verdicts on
-    /// those that it violates. A violated invariant is not checked again. `state` must already
-    /// include the event.
+    /// those that it violates. `state` must already include the event.
     pub fn apply(&mut self, record: &EventRecord, state: &ClusterState) -> Vec<InvariantVerdict> {
-        let lost_writes = self.check_writes_to_watched_cluster(record, state);
         // No plan says where the etcd of such a cluster runs.
-        if let Some(watched) = &self.watched {
+        if let Some(watched) = &mut self.watched {
+            watched.apply(record);
             self.setup.has_external_etcd = watched.has_external_etcd();
             self.setup.has_etcd_services = watched.has_external_etcd();
         }
 
         let mut violated = Vec::new();
-        for (invariant, rule) in &mut self.unviolated_rules {
+        for (invariant, rule) in &mut self.rules {
             let watched = self.watched.as_ref();
-            if watched.is_some_and(|watched| watched.find_exemption(*invariant).is_some()) {
+            let is_exempt =
+                watched.is_some_and(|watched| watched.find_exemption(*invariant).is_some());
+            let may_be_misled =
+                invariant.info().needs_kubeadm_events && state.last_unseen_kubeadm.is_some();
+            if is_exempt || may_be_misled || self.violated.contains(invariant) {
+                continue;
+            }
+
+            let context = RuleContext {
+                invariant: *invariant,
+                state,
+                setup: &self.setup,
+                settings: &self.settings,
+            };
+            if let Err(violation) = rule.check_event(record, &context) {
+                self.violated.insert(*invariant);
+                violated.push(InvariantVerdict::from_new_violation(violation, &context));
+            }
+        }
+        self.apply_settings(violated)
+    }
+
+    /// Goes on checking an invariant whose violation was intended.
+    pub fn resume(&mut self, invariant: Invariant) {
+        self.violated.remove(&invariant);
+    }
+
+    /// The verdicts if the case ends now: on all invariants that no event has violated, and on the damage to members. An invariant can
+    /// have violations before its verdict.
+    pub fn finish(&self, state: &ClusterState) -> Vec<InvariantVerdict> {
+        let mut verdicts = Vec::new();
+        for (invariant, rule) in &self.rules {
+            if self.violated.contains(invariant) {
                 continue;
             }
             let context = RuleContext {
                 invariant: *invariant,
                 state,
                 setup: &self.setup,
-                is_violation_expected: self.expected_violations.contains(invariant),
+                settings: &self.settings,
             };
-            let may_be_misled =
-                invariant.info().needs_kubeadm_events && state.last_unseen_kubeadm.is_some();
-            if !may_be_misled && let Err(mut violation) = rule.check_event(record, &context) {
-                if invariant.info().compares_nodes {
-                    violation = violation.possibly_intended(&context);
-                }
-                let recent_past =
-                    TimeRange::new(record.time.before(STARVATION_WINDOW), record.time);
-                violated.push(InvariantVerdict {
-                    was_starved: state.measurements.starvation.is_severe_during(recent_past),
-                    ..InvariantVerdict::from_violation(*invariant, violation)
-                });
+
+            let violations = rule.final_violations(&context);
+            let is_as_expected =
+                !violations.is_empty() && self.settings.violated.contains(invariant);
+            for violation in violations {
+                verdicts.push(InvariantVerdict::from_violation(*invariant, violation));
+            }
+            if !is_as_expected {
+                let result = self.require_evidence(rule.final_result(&context), &context);
+                verdicts.push(InvariantVerdict::from_result(*invariant, result));
             }
         }
 
-        for verdict in &violated {
-            self.unviolated_rules
-                .retain(|(invariant, _rule)| *invariant != verdict.invariant);
-        }
-        violated.extend(lost_writes);
-        self.apply_settings(violated)
-    }
-
-    /// As in a workflow's own cluster, `one-cluster` stands for that damage.
-    fn check_writes_to_watched_cluster(
-        &mut self,
-        record: &EventRecord,
-        state: &ClusterState,
-    ) -> Option<InvariantVerdict> {
-        let damage = self.watched.as_mut()?.apply(record, state)?;
-        (!self.accepts_lost_writes).then(|| InvariantVerdict {
-            invariant: Invariant::OneCluster,
-            node: None,
-            judgement: damage.into_judgement(),
-            was_starved: false,
-            is_timeout: false,
-        })
-    }
-
-    /// Turns what was found into what it means for the case.
-    fn apply_settings(&self, mut verdicts: Vec<InvariantVerdict>) -> Vec<InvariantVerdict> {
-        if let Some(watched) = &self.watched {
-            for verdict in &mut verdicts {
-                verdict.judgement =
-                    watched.weaken_unless_enforced(verdict.invariant, verdict.judgement.clone());
+        let mut verdicts = self.apply_settings(verdicts);
+        for damage in state.find_member_damage() {
+            if !self.settings.accepts_damage(damage.incident.harm) {
+                verdicts.push(self.weaken_unless_enforced(InvariantVerdict::from_damage(damage)));
             }
         }
-        invert_where_violation_is_expected(&mut verdicts, &self.expected_violations);
         verdicts
     }
 
-    /// Ends the case, and returns the verdicts on all invariants that no event has violated.
-    pub fn finish(self, state: &ClusterState) -> Vec<InvariantVerdict> {
-        let mut verdicts = Vec::new();
-        for (invariant, rule) in &self.unviolated_rules {
-            let invariant = *invariant;
-            let context = RuleContext {
-                invariant,
-                state,
-                setup: &self.setup,
-                is_violation_expected: self.expected_violations.contains(&invariant),
-            };
-            let mut result = rule.final_result(&context);
-            let info = invariant.info();
-            if info.needs_all_samples {
-                result = require_all_samples(result, &context);
-            }
-            if info.needs_one_cluster {
-                result = require_one_cluster(result, state);
-            }
-            if let Some(unseen) = &state.last_unseen_kubeadm
-                && (info.needs_kubeadm_events || info.needs_inspection)
-            {
-                result = RuleResult::Inconclusive(unseen.description.clone());
-            }
-            if let Some(watched) = &self.watched {
-                result = watched.correct_result(invariant, result, state);
-            }
-            verdicts.push(InvariantVerdict::from_result(invariant, result));
+    /// Corrects a rule's result for what joinder has not seen.
+    fn require_evidence(&self, mut result: RuleResult, context: &RuleContext) -> RuleResult {
+        let (state, info) = (context.state, context.invariant.info());
+        if info.needs_all_samples {
+            result = require_all_samples(result, context);
         }
-        self.apply_settings(verdicts)
+        if info.needs_one_cluster {
+            result = require_one_cluster(result, state);
+        }
+        if let Some(unseen) = &state.last_unseen_kubeadm
+            && (info.needs_kubeadm_events || info.needs_inspection)
+        {
+            result = RuleResult::Inconclusive(unseen.description.clone());
+        }
+        match &self.watched {
+            Some(watched) => watched.correct_result(context.invariant, result),
+            None => result,
+        }
+    }
+
+    /// Turns what was found into what it means for the case.
+    fn apply_settings(&self, verdicts: Vec<InvariantVerdict>) -> Vec<InvariantVerdict> {
+        let mut verdicts: Vec<InvariantVerdict> = verdicts
+            .into_iter()
+            .map(|verdict| self.weaken_unless_enforced(verdict))
+            .collect();
+        invert_where_violation_is_expected(&mut verdicts, &self.settings.violated);
+        verdicts
+    }
+
+    fn weaken_unless_enforced(&self, mut verdict: InvariantVerdict) -> InvariantVerdict {
+        if let Some(watched) = &self.watched {
+            verdict.judgement =
+                watched.weaken_unless_enforced(verdict.invariant, verdict.judgement);
+        }
+        verdict
     }
 }
 
@@ -174,6 +184,8 @@ fn invert_where_violation_is_expected(
             continue;
         }
 
+        // A violation that is expected needs no excuse.
+        verdict.incident = None;
         let judgement = &mut verdict.judgement;
         judgement.expected = format!("a violation of: {}", judgement.expected);
         judgement.verdict = match judgement.verdict {
@@ -234,9 +246,42 @@ impl InvariantVerdict {
         Self {
             was_starved: false,
             is_timeout: false,
+            incident: None,
             invariant,
             node: None,
             judgement,
+        }
+    }
+
+    /// For a violation by the last event.
+    fn from_new_violation(mut violation: Violation, context: &RuleContext) -> Self {
+        let (state, info) = (context.state, context.invariant.info());
+        if info.compares_nodes {
+            violation = violation.possibly_intended(context);
+        }
+        if let (None, Some(harm)) = (&violation.incident, info.harm) {
+            violation = violation.showing(harm, context.recent_past());
+            // What concerns the whole cluster can come from any voter.
+            if let Some(incident) = violation.incident.as_mut().filter(|it| it.nodes.is_empty()) {
+                incident.nodes.extend(state.voter_nodes());
+            }
+        }
+
+        let recent_past = TimeRange::new(state.now.before(STARVATION_WINDOW), state.now);
+        Self {
+            was_starved: state.measurements.starvation.is_severe_during(recent_past),
+            ..Self::from_violation(context.invariant, violation)
+        }
+    }
+
+    fn from_damage(damage: Damage) -> Self {
+        Self {
+            invariant: Invariant::reporters_of(damage.incident.harm)[0],
+            node: None,
+            judgement: damage.to_judgement(),
+            was_starved: false,
+            is_timeout: false,
+            incident: Some(damage.incident),
         }
     }
 
@@ -253,12 +298,13 @@ impl InvariantVerdict {
         verdict.judgement.nodes = nodes.collect();
         verdict.judgement.sentence = violation.sentence.map(String::from);
         if violation.may_be_intended {
-            verdict.judgement.advice = list_advice(invariant);
+            verdict.judgement.advice = list_advice(invariant, violation.incident.is_some());
         }
 
         Self {
             node: violation.node,
             is_timeout: violation.is_timeout,
+            incident: violation.incident.map(|incident| *incident),
             ..verdict
         }
     }
@@ -283,15 +329,14 @@ impl InvariantVerdict {
     }
 }
 
-/// What to do about a violation, and then the key that turns the invariant off.
-fn list_advice(invariant: Invariant) -> Vec<String> {
-    let name = invariant.as_str();
-    let side_effect = match invariant.damage_accepted_with_it() {
-        Some(damage) => format!(", which also turns off {}", damage.check_id()),
-        None => " to the workflow".to_owned(),
-    };
-    vec![
-        invariant.info().advice.to_owned(),
-        format!("if that is intended, add `invariants: {{off: [{name}]}}`{side_effect}"),
-    ]
+/// What to do about a violation, and then the key that turns the invariant off, unless a task can declare its harm.
+fn list_advice(invariant: Invariant, can_be_declared: bool) -> Vec<String> {
+    let mut advice = vec![invariant.info().advice.to_owned()];
+    if !can_be_declared {
+        let name = invariant.as_str();
+        advice.push(format!(
+            "if that is intended, add `invariants: {{off: [{name}]}}` to the workflow"
+        ));
+    }
+    advice
 }

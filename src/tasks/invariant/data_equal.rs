@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::{InvariantInfo, ONE_VOTER, Rule, RuleContext, RuleResult, Violation};
-use joinder_model::event::{Event, EventRecord, Notice};
+use joinder_model::event::{Event, EventRecord, Harm, Notice};
 
 pub(super) const INFO: InvariantInfo = InvariantInfo {
     number: Some(10),
@@ -15,6 +15,7 @@ pub(super) const INFO: InvariantInfo = InvariantInfo {
     origin: "etcd-io/etcd#13766, #14139",
     needs_all_samples: true,
     needs_one_cluster: true,
+    harm: Some(Harm::MembersDisagree),
     ..InvariantInfo::DEFAULTS
 };
 
@@ -221,7 +222,7 @@ impl DataEqual {
 fn is_expected_to_answer(node: &str, context: &RuleContext) -> bool {
     let state = context.state;
     let settle_time = state.extend_for_slow_machine(SETTLE_TIME);
-    state.is_undisturbed_for(settle_time) && !state.join_failed(node)
+    state.is_steady_for(settle_time) && !state.join_failed(node)
 }
 
 /// The violation that two voters have reported different hashes of their data for the second time

@@ -4,14 +4,15 @@
 use super::{InvariantInfo, Rule, RuleContext, RuleResult, Violation};
 use joinder_model::event::upstream::etcd::Refusal;
 use joinder_model::event::upstream::kubeadm;
-use joinder_model::event::{Event, EventRecord};
+use joinder_model::event::{Event, EventRecord, Harm};
 use joinder_model::state::ClusterState;
+use joinder_system::time_range::TimeRange;
 
 pub(super) const INFO: InvariantInfo = InvariantInfo {
     number: Some(12),
     requirement: "a kubeadm that fails names the cause, not the last symptom",
     evidence: "kubeadm's exit code and error line, and the member list: the error is not empty, not only the end of a wait, and does not blame the log of a member that never started",
-    tolerance: "judged once a command; not for a join that the workflow expects to fail",
+    tolerance: "judged once a command",
     origin: "kubernetes/kubeadm#3269",
     ends_tasks: false,
     excused_by_known_join_failure: true,
@@ -52,11 +53,12 @@ impl Rule for ErrorCause {
         let message_without_phase = kubeadm::strip_phase(message);
         if let Some(what_it_says) =
             describe_misleading_reason(message_without_phase, node, context.state)
-            && !is_expected_join_failure(node, context)
         {
             let actual =
                 format!("kubeadm on {node} ended with exit code {code} and says {what_it_says}");
-            return Err(Violation::new(actual, [record.seq]).on_node(node));
+            let violation = Violation::new(actual, [record.seq]).on_node(node);
+            let time = TimeRange::new(record.time, record.time);
+            return Err(violation.showing(Harm::FailedKubeadm, time));
         }
 
         self.first_plausible_error
@@ -92,21 +94,6 @@ fn describe_misleading_reason(reason: &str, node: &str, state: &ClusterState) ->
         return Some("that its member is not in sync with leader, which never started".to_owned());
     }
     None
-}
-
-/// Whether the last kubeadm command on this node was a join that has failed as the workflow expects. The workflow's
-/// `joins` judges the error of such a join.
-fn is_expected_join_failure(node: &str, context: &RuleContext) -> bool {
-    was_last_command_join(node, context.state) && context.has_failed_as_expected(node)
-}
-
-fn was_last_command_join(node: &str, state: &ClusterState) -> bool {
-    let Some(node) = state.nodes.get(node) else {
-        return false;
-    };
-    node.kubeadm_runs
-        .last()
-        .is_some_and(|run| run.command == "join")
 }
 
 /// Whether the latest member list has a member of this node that has never started.
@@ -145,11 +132,11 @@ mod tests {
             EventFixture::new(2)
                 .starts_kubeadm(2, "join")
                 .ends_kubeadm(2, Some(1), None);
-        let failed_reset =
-            failed_join
-                .clone()
-                .starts_kubeadm(2, "reset")
-                .ends_kubeadm(2, Some(1), None);
+        let failed_reset = failed_join
+            .clone()
+            .wait_ms(10)
+            .starts_kubeadm(2, "reset")
+            .ends_kubeadm(2, Some(1), None);
 
         let verdicts = [failed_join, failed_reset]
             .map(|events| events.verdict_if_failure_is_expected(2, Invariant::Cause, false));

@@ -7,8 +7,8 @@ use std::time::Duration;
 use super::{CaseSetup, Invariant, InvariantChecker, Invariants};
 use joinder_model::event::{
     CallKind, CallOutcome, ClientCall, ClusterWatch, EtcdSample, Event, EventRecord, FaultStatus,
-    FinalRead, Judgement, KubeadmCall, Member, MemberId, MemberMilestone, MemberStatus, Notice,
-    Operation, Outcome, Verdict, WatchNotice,
+    FinalRead, Harm, IntentSource, Judgement, KubeadmCall, Member, MemberId, MemberMilestone,
+    MemberStatus, Notice, Operation, Outcome, Verdict, WatchNotice,
 };
 use joinder_model::state::RunState;
 use joinder_system::clock::Stamp;
@@ -469,7 +469,15 @@ impl EventFixture {
 
     /// Adds the event that a fault, which is on no particular node, has reached this status.
     pub(super) fn fault(self, status: FaultStatus) -> Self {
-        self.publish(Event::FaultChanged {
+        let source = IntentSource::Fault {
+            index: 1,
+            id: "f".into(),
+        };
+        let intent = match status {
+            FaultStatus::Healed => source.end(None),
+            _ => source.begin(vec![node_name(2)], &[Harm::Disruption], self.now()),
+        };
+        self.publish(intent).publish(Event::FaultChanged {
             task_index: 1,
             id: "f".into(),
             node: String::new(),
@@ -540,7 +548,7 @@ impl EventFixture {
             unique_keys: [("own/cp-1/".to_owned(), vec![(first, last)])].into(),
             registers: Vec::new(),
         };
-        self.notices(WatchNotice::WritesReadBack { read })
+        self.publish(Event::WritesReadBack { read })
     }
 
     pub(super) fn judge_watched(self, invariant: Invariant, is_enforced: bool) -> Judgement {
@@ -599,11 +607,26 @@ impl EventFixture {
             violated: Vec::from_iter(expects_violation.then_some(invariant)),
             ..settings_with_only(invariant)
         };
-        let setup = CaseSetup {
-            nodes_expected_to_fail: [node_name(node)].into(),
-            ..CaseSetup::default()
+        let mut events = self;
+        let harm = [Harm::FailedKubeadm, Harm::UnstartedLearner];
+        let source = IntentSource::Expectation { index: 1 };
+        let intent = EventRecord {
+            event: source.begin(vec![node_name(node)], &harm, events.entries[0].time),
+            ..events.entries[0].clone()
         };
-        self.judge_with(&settings, setup).0
+        events.entries.insert(0, intent);
+
+        // The task ends with the join.
+        let mut entries = events.entries.iter();
+        if let Some(end) = entries.position(|it| matches!(it.event, Event::KubeadmFinished { .. }))
+        {
+            let end_of_intent = EventRecord {
+                event: IntentSource::Expectation { index: 1 }.end(None),
+                ..events.entries[end].clone()
+            };
+            events.entries.insert(end + 1, end_of_intent);
+        }
+        events.judge_with(&settings, CaseSetup::default()).0
     }
 
     fn judge_with(self, settings: &Invariants, setup: CaseSetup) -> (Verdict, String) {
@@ -619,6 +642,11 @@ impl EventFixture {
         for record in &self.entries {
             state.apply(record);
             if let Some(violated) = checker.apply(record, &state.cluster).pop() {
+                let incident = violated.incident.as_ref();
+                if incident.is_some_and(|it| state.cluster.intents.find_cover(it).is_some()) {
+                    checker.resume(violated.invariant);
+                    continue;
+                }
                 let judgement = violated.judgement;
                 assert!(!judgement.evidence.is_empty(), "a violation needs evidence");
                 return judgement;

@@ -4,9 +4,10 @@
 use std::time::Duration;
 
 use super::{InvariantInfo, PassedChecks, Rule, RuleContext, RuleResult, Violation};
-use joinder_model::event::{Event, EventRecord, Member, MemberStatus};
+use joinder_model::event::{Event, EventRecord, Harm, Member, MemberStatus};
 use joinder_model::state::{ClusterState, StableValue};
 use joinder_system::clock::{Stamp, human_duration};
+use joinder_system::time_range::TimeRange;
 
 pub(super) const INFO: InvariantInfo = InvariantInfo {
     number: Some(7),
@@ -259,7 +260,9 @@ impl ReportedJoin {
                 "the join of {node} failed and left a voter without a name: \
                  it counts for the quorum, but is not running"
             );
-            return SampleVerdict::Contradicted(Violation::new(actual, evidence).on_node(node));
+            let violation = Violation::new(actual, evidence).on_node(node);
+            let time = TimeRange::new(self.ended, self.ended);
+            return SampleVerdict::Contradicted(violation.showing(Harm::UnstartedVoter, time));
         }
 
         let left_behind = match member {
@@ -279,7 +282,7 @@ impl ReportedJoin {
     fn result_without_samples(&self, state: &ClusterState) -> RuleResult {
         let node = &self.node;
         let reason = format!("no voter answered after the join of {node}");
-        if state.was_interrupted_since(self.ended) {
+        if state.is_silence_intended_since(self.ended) {
             return RuleResult::NotApplicable(format!(
                 "{reason}, while the workflow had members down"
             ));

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use super::member_answers::mention_disagreement;
 use super::{InvariantInfo, Rule, RuleContext, RuleResult, Violation};
-use joinder_model::event::{EtcdSample, Event, EventRecord};
+use joinder_model::event::{EtcdSample, Event, EventRecord, Harm};
 use joinder_model::state::ClusterState;
 use joinder_system::clock::{Stamp, human_duration};
 
@@ -17,6 +17,7 @@ pub(super) const INFO: InvariantInfo = InvariantInfo {
     inconclusive_if: "no member responded while a list held it",
     origin: "etcd-io/etcd#19557",
     needs_all_samples: true,
+    harm: Some(Harm::Lag),
     ..InvariantInfo::DEFAULTS
 };
 
@@ -45,7 +46,7 @@ impl Disagreement {
     /// promotion. A fault can delay the promotion, so no disagreement is too long shortly after a fault.
     fn is_too_long(self, state: &ClusterState) -> bool {
         let tolerance = state.extend_for_slow_machine(TOLERANCE);
-        self.lasted >= tolerance && self.sample_count > 1 && state.is_undisturbed_for(tolerance)
+        self.lasted >= tolerance && self.sample_count > 1 && state.is_steady_for(tolerance)
     }
 }
 

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::member_answers::{contains_voter, describe_member_list, mention_disagreement};
 use super::{InvariantInfo, ONE_VOTER, Rule, RuleContext, RuleResult, Violation};
-use joinder_model::event::{Event, EventRecord, Member, MemberId};
+use joinder_model::event::{Event, EventRecord, Harm, Member, MemberId};
 use joinder_model::state::{ClusterState, StableValue};
 use joinder_system::clock::human_duration;
 
@@ -19,6 +19,7 @@ pub(super) const INFO: InvariantInfo = InvariantInfo {
     needs_all_samples: true,
     compares_nodes: true,
     needs_one_cluster: true,
+    harm: Some(Harm::MembersDisagree),
     ..InvariantInfo::DEFAULTS
 };
 
@@ -122,8 +123,7 @@ impl MemberListsAgree {
 
         let is_too_long = lasted >= state.extend_for_slow_machine(TOLERANCE);
         let is_in_several_samples = first.list.sample_count > 1 && second.list.sample_count > 1;
-        let is_etcd_undisturbed =
-            state.is_undisturbed_for(state.extend_for_slow_machine(SETTLE_TIME));
+        let is_etcd_undisturbed = state.is_steady_for(state.extend_for_slow_machine(SETTLE_TIME));
         if is_too_long && is_in_several_samples && is_etcd_undisturbed {
             let actual = format!(
                 "for {}, the list of {} was {}, and that of {} was {}",

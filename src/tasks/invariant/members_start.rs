@@ -4,15 +4,16 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::{InvariantInfo, Rule, RuleContext, RuleResult, Violation};
-use joinder_model::event::{Event, EventRecord, Member, MemberId};
+use joinder_model::event::{Event, EventRecord, Harm, Member, MemberId};
 use joinder_model::state::ClusterState;
 use joinder_system::clock::{Stamp, human_duration};
+use joinder_system::time_range::TimeRange;
 
 pub(super) const INFO: InvariantInfo = InvariantInfo {
     number: Some(3),
     requirement: "every etcd member has started 10s after its join has ended",
     evidence: "the list that changed last; a peer URL shows which node a member belongs to",
-    tolerance: "10 s after the node's `kubeadm join` has ended or the member was first seen, since the kubelet may still be starting it; without Kubernetes, 10 s after its process was seen to start; not for a join that the workflow expects to fail",
+    tolerance: "10 s after the node's `kubeadm join` has ended or the member was first seen, since the kubelet may still be starting it; without Kubernetes, 10 s after its process was seen to start",
     inconclusive_if: "no voter returned a list",
     origin: "kubernetes-sigs/cluster-api#13221, kubernetes/kubeadm#3269",
     excused_by_known_join_failure: true,
@@ -23,6 +24,8 @@ pub(super) const INFO: InvariantInfo = InvariantInfo {
 
 /// The kubelet may still be starting the container when kubeadm has ended, which takes seconds.
 const START_TIMEOUT: Duration = Duration::from_secs(10);
+/// Within this time, a sample shows a member that was added.
+const LISTING_DELAY: Duration = Duration::from_secs(1);
 
 #[derive(Default)]
 pub(super) struct MembersStart {
@@ -35,6 +38,8 @@ pub(super) struct MembersStart {
 struct FirstListed {
     time: Stamp,
     seq: u64,
+    /// The attempt to start it that has been reported as failed.
+    reported_attempt: Option<Stamp>,
 }
 
 /// The attempt to start a member.
@@ -74,6 +79,15 @@ impl StartAttempt {
         }
     }
 
+    /// When the member was left without a start: by this attempt, or else by whoever added it.
+    fn time_of_harm(&self, first_listed: Stamp) -> TimeRange {
+        let added = TimeRange::new(first_listed.before(LISTING_DELAY), first_listed);
+        match self.ended {
+            Some(ended) if ended >= added.start => TimeRange::new(ended, ended),
+            _ => added,
+        }
+    }
+
     /// The attempt to start an etcd member whose node is unknown. Any join may have added that
     /// member, so the attempt lasts until all joins have ended.
     fn on_unknown_node(member: &Member, state: &ClusterState) -> Self {
@@ -109,7 +123,8 @@ impl Rule for MembersStart {
         self.max_members = self.max_members.max(list.value.len());
         self.last_list_seq = Some(list.seq);
 
-        let unstarted = unstarted_members_to_check(&list.value, context);
+        let members = list.value.iter();
+        let unstarted: Vec<&Member> = members.filter(|member| !member.has_started()).collect();
         self.forget_members_except(&unstarted);
         for member in unstarted {
             self.check_unstarted_member(member, sample.observed_at, record.seq, context.state)?;
@@ -124,39 +139,17 @@ impl Rule for MembersStart {
             return context.result_if_etcd_gave_no_evidence("no voter returned a list");
         };
 
-        // `check_event` would have reported a violation if this member had run out of time.
-        if let Some(id) = self.members_awaiting_start.keys().next() {
+        if let Some((id, listed)) = self.members_awaiting_start.first_key_value() {
             let timeout = human_duration(context.state.extend_for_slow_machine(START_TIMEOUT));
-            return RuleResult::NotApplicable(format!(
-                "member {id} had no name at the end, but for less than {timeout}"
-            ));
-        }
-
-        // `members_awaiting_start` leaves out the members of joins that were expected to fail.
-        if let Some(list) = context.state.last_changed_member_list()
-            && list.value.iter().any(|member| !member.has_started())
-        {
-            return RuleResult::NotApplicable(
-                "a join that was expected to fail has left a member without a name".into(),
-            );
+            return RuleResult::NotApplicable(match listed.reported_attempt {
+                Some(_) => format!("member {id} had no name at the end, which is intended"),
+                None => format!("member {id} had no name at the end, but for less than {timeout}"),
+            });
         }
 
         let actual = format!("all of up to {} members have names", self.max_members);
         RuleResult::held(actual, [last_list_seq])
     }
-}
-
-/// Returns the members that have not started yet, apart from those whose join was expected to fail and has failed.
-fn unstarted_members_to_check<'a>(members: &'a [Member], context: &RuleContext) -> Vec<&'a Member> {
-    members
-        .iter()
-        .filter(|member| !member.has_started() && !is_left_by_expected_failure(member, context))
-        .collect()
-}
-
-fn is_left_by_expected_failure(member: &Member, context: &RuleContext) -> bool {
-    let node = context.state.node_of(member);
-    node.is_some_and(|node| context.has_failed_as_expected(node))
 }
 
 impl MembersStart {
@@ -174,10 +167,14 @@ impl MembersStart {
         seq: u64,
         state: &ClusterState,
     ) -> Result<(), Violation> {
-        let first_listed = *self
+        let first_listed = self
             .members_awaiting_start
             .entry(member.id)
-            .or_insert(FirstListed { time: now, seq });
+            .or_insert(FirstListed {
+                time: now,
+                seq,
+                reported_attempt: None,
+            });
         let attempt = StartAttempt::of_member(member, state);
         if attempt.is_in_progress {
             return Ok(());
@@ -188,7 +185,9 @@ impl MembersStart {
             None => first_listed.time,
         };
         let waited = now.since(waiting_since);
-        if waited < state.extend_for_slow_machine(START_TIMEOUT) {
+        if waited < state.extend_for_slow_machine(START_TIMEOUT)
+            || first_listed.reported_attempt.replace(waiting_since) == Some(waiting_since)
+        {
             return Ok(());
         }
 
@@ -204,8 +203,16 @@ impl MembersStart {
         Err(Violation {
             // kubeadm's voter that does not run has already endangered the quorum.
             is_timeout: member.is_learner || !state.has_kubeadm,
-            ..violation
+            ..violation.showing(harm_of(member), attempt.time_of_harm(first_listed.time))
         })
+    }
+}
+
+fn harm_of(unstarted: &Member) -> Harm {
+    if unstarted.is_learner {
+        Harm::UnstartedLearner
+    } else {
+        Harm::UnstartedVoter
     }
 }
 

@@ -24,6 +24,7 @@ mod member_lists_agree;
 mod members_start;
 mod no_alarm;
 mod no_crash_loop;
+mod no_etcd_crash;
 mod nothing_left;
 mod one_cluster;
 mod one_leader;
@@ -50,6 +51,7 @@ mod stable_leader;
 mod task_timeouts;
 mod watched_cluster;
 mod writes_acknowledged;
+mod writes_kept;
 
 pub use alive_at_end::probe_cluster_at_end;
 pub use checker::{InvariantChecker, InvariantVerdict};
@@ -58,6 +60,7 @@ pub use ready_probes::probe_ready_cluster;
 pub use rule::InvariantInfo;
 pub use rule_context::CaseSetup;
 pub use settings::Invariants;
+pub use writes_kept::{ReadBack, probe_writes};
 
 use after_join::{AfterJoin, InspectedJoin, JoinCheck, NoVerdict};
 use probe_rule::ProbeRule;
@@ -101,4 +104,6 @@ rule::invariants! {
     "leases" Leases => leases::Leases,
     "no-crash-loop" NoCrashLoop => no_crash_loop::NoCrashLoop,
     "alive-at-end" AliveAtEnd => alive_at_end::AliveAtEnd,
+    "no-etcd-crash" NoEtcdCrash => no_etcd_crash::NoEtcdCrash,
+    "damage-lost-writes" WritesKept => writes_kept::WritesKept,
 }

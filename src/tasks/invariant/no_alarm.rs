@@ -2,7 +2,7 @@
 
 use super::{InvariantInfo, Rule, RuleContext, RuleResult, Violation};
 use joinder_model::event::upstream::etcd::Alarm;
-use joinder_model::event::{Event, EventRecord};
+use joinder_model::event::{Event, EventRecord, Harm};
 
 pub(super) const INFO: InvariantInfo = InvariantInfo {
     requirement: "no member raises an alarm",
@@ -10,6 +10,7 @@ pub(super) const INFO: InvariantInfo = InvariantInfo {
     inconclusive_if: "no member reported its status",
     origin: "etcd-io/etcd#13766",
     needs_all_samples: true,
+    harm: Some(Harm::Alarm),
     ..InvariantInfo::DEFAULTS
 };
 

@@ -4,14 +4,15 @@ use std::collections::BTreeSet;
 
 use super::replaced_cluster::ReplacedCluster;
 use super::{InvariantInfo, Rule, RuleContext, RuleResult, Violation};
-use joinder_model::event::{Event, EventRecord, MemberId};
+use joinder_model::event::{Event, EventRecord, Harm, Incident, MemberId};
 use joinder_model::state::{ClusterState, Split, SplitKind};
+use joinder_system::time_range::TimeRange;
 
 pub(super) const INFO: InvariantInfo = InvariantInfo {
     number: Some(1),
     requirement: "all running members have the same cluster ID and history",
-    evidence: "the cluster ID in the status of each member, including those in no member list; a leader that does not list a running member, if that one leads too or has log entries that the leader lacks; for an installer, a second `kubeadm init` after which etcd's log begins again",
-    tolerance: "3 s for two histories with the same ID; the workflow's own steps and scripts may replace the whole cluster; an installer may repeat an `init` that has failed",
+    evidence: "the cluster ID in the status of each member, including those in no member list; a leader that does not list a running member, if that one leads too or has log entries that the leader lacks; for an installer or a task with `watchKubeadm`, a second `kubeadm init` after which etcd's log begins again",
+    tolerance: "3 s for two histories with the same ID; an installer may repeat an `init` that has failed",
     inconclusive_if: "no member reported a cluster ID",
     origin: "k0sproject/k0s#5149, gardener/etcd-druid#361, etcd-io/etcd#19307",
     advice: "keep an installer from resetting a node that still has the cluster's data",
@@ -28,6 +29,7 @@ pub(super) struct OneCluster {
     /// The members that have reported the same ID.
     members: BTreeSet<MemberId>,
     last_report_seq: u64,
+    has_reported_split: bool,
     /// Reported at the end, so that the installer's expectations still show what it has lost.
     replacement: ReplacedCluster,
 }
@@ -51,6 +53,7 @@ impl Rule for OneCluster {
         if record.event.begins_cluster() {
             self.first_report = None;
             self.members.clear();
+            self.has_reported_split &= context.state.split.is_some();
         }
 
         let Event::EtcdSampled { node, sample } = &record.event else {
@@ -77,19 +80,15 @@ impl Rule for OneCluster {
                 first.cluster_id
             );
             let violation = Violation::new(actual, [first.seq, record.seq]);
-            return Err(name_both_sides(violation, node, other_node));
+            let incident = second_cluster_on(&[node], context.recent_past());
+            return Err(name_both_sides(violation, node, other_node).with_incident(incident));
         }
 
         if let Some(split) = &context.state.split
             && self.replacement.violation().is_none()
+            && !std::mem::replace(&mut self.has_reported_split, true)
         {
-            let evidence = [split.first.seq, split.second.seq];
-            let violation = Violation::new(describe_split(split), evidence);
-            return Err(name_both_sides(
-                violation,
-                &split.first.node,
-                &split.second.node,
-            ));
+            return Err(violation_for_split(split, context));
         }
 
         self.members.insert(status.id);
@@ -97,16 +96,37 @@ impl Rule for OneCluster {
         Ok(())
     }
 
+    fn final_violations(&self, _: &RuleContext) -> Vec<Violation> {
+        Vec::from_iter(self.replacement.violation().cloned())
+    }
+
     fn final_result(&self, context: &RuleContext) -> RuleResult {
-        if let Some(violation) = self.replacement.violation() {
-            return RuleResult::Violated(violation.clone());
-        }
         let Some(first) = &self.first_report else {
             return context.result_if_etcd_gave_no_evidence("no member reported a cluster ID");
         };
 
         let actual = format!("{}, of {} members", first.cluster_id, self.members.len());
         RuleResult::held(actual, [first.seq, self.last_report_seq])
+    }
+}
+
+fn violation_for_split(split: &Split, context: &RuleContext) -> Violation {
+    let (first, second) = (&split.first.node, &split.second.node);
+    let culprits = match split.kind {
+        SplitKind::HistoryRestarted => &[first][..],
+        SplitKind::ClusterIdsDiffer | SplitKind::TwoLeaders => &[first, second],
+    };
+
+    let violation = Violation::new(describe_split(split), [split.first.seq, split.second.seq]);
+    name_both_sides(violation, first, second)
+        .with_incident(second_cluster_on(culprits, context.recent_past()))
+}
+
+fn second_cluster_on(nodes: &[&String], time: TimeRange) -> Incident {
+    Incident {
+        harm: Harm::SecondCluster,
+        nodes: nodes.iter().copied().cloned().collect(),
+        time,
     }
 }
 

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::{InvariantInfo, ONE_VOTER, Rule, RuleContext, RuleResult, Violation};
-use joinder_model::event::{Event, EventRecord, MemberId, MemberStatus};
+use joinder_model::event::{Event, EventRecord, Harm, MemberId, MemberStatus};
 use joinder_model::state::ClusterState;
 use joinder_system::clock::{Stamp, human_duration};
 
@@ -16,6 +16,7 @@ pub(super) const INFO: InvariantInfo = InvariantInfo {
     origin: "Raft's election safety",
     needs_all_samples: true,
     needs_one_cluster: true,
+    harm: Some(Harm::SecondCluster),
     ..InvariantInfo::DEFAULTS
 };
 

@@ -3,13 +3,14 @@
 //! The cluster ID does not show that: etcd derives it from the peer URL, so a second `kubeadm init` on the same node gives the same ID.
 
 use super::{RuleContext, Violation};
-use joinder_model::event::{Event, EventRecord, MemberId, MemberStatus, Operation};
+use joinder_model::event::{Event, EventRecord, Harm, MemberId, MemberStatus, Operation};
 use joinder_model::state::ClusterState;
 use joinder_system::clock::Stamp;
+use joinder_system::time_range::TimeRange;
 
 #[derive(Default)]
 pub(super) enum ReplacedCluster {
-    /// No installer runs. What other tasks do to a cluster, they do on purpose.
+    /// No command runs whose kubeadm is recorded.
     #[default]
     NoInstaller,
     /// The installer may repeat `kubeadm init` until that succeeds.
@@ -130,6 +131,7 @@ impl RepeatedInit {
         );
         Violation::new(actual, [self.seq, sample_seq])
             .on_node(node)
+            .showing(Harm::SecondCluster, TimeRange::new(self.began, self.began))
             .with_sentence("the cluster was replaced")
             .possibly_intended(context)
     }

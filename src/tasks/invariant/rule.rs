@@ -1,7 +1,7 @@
 //! What an invariant consists of, and the macro for the table of all invariants.
 
 use super::{RuleContext, RuleResult, Violation};
-use joinder_model::event::EventRecord;
+use joinder_model::event::{EventRecord, Harm};
 
 /// The description of an invariant. `docs/reference/invariants.md` and the schema are generated from it.
 #[derive(Debug)]
@@ -21,6 +21,8 @@ pub struct InvariantInfo {
     pub origin: &'static str,
     /// What to do about a violation. Needed if the account also tells how to turn the invariant off.
     pub advice: &'static str,
+    /// The harm that a violation shows, done in the last seconds to the nodes that it names. A violation may tell its own instead.
+    pub harm: Option<Harm>,
     /// Does a violation stop the workflow's ordinary tasks? Not useful if the task fails anyway.
     pub ends_tasks: bool,
     /// Does it compare nodes with each other? An installer may make them differ on purpose, so by default a violation does not stop it.
@@ -47,6 +49,7 @@ impl InvariantInfo {
         inconclusive_if: "never",
         origin: "",
         advice: "look for the reason in the nodes' logs",
+        harm: None,
         ends_tasks: true,
         compares_nodes: false,
         excused_by_known_join_failure: false,
@@ -60,12 +63,17 @@ impl InvariantInfo {
 /// Checks one invariant, event by event, and remembers what it needs. Its memory must be bounded.
 pub(super) trait Rule: Send {
     /// Checks the next event of the case. The state in `context` already includes the event. A rule
-    /// that has returned a violation gets no more events.
+    /// that has returned a violation gets no more events, unless that turns out to be intended.
     fn check_event(&mut self, record: &EventRecord, context: &RuleContext)
     -> Result<(), Violation>;
 
     /// Returns the result of the invariant at the end of a case in which no event violated it.
     fn final_result(&self, context: &RuleContext) -> RuleResult;
+
+    /// The violations that wait for the end of the case, each of which may be intended. They take precedence over the final result.
+    fn final_violations(&self, _context: &RuleContext) -> Vec<Violation> {
+        Vec::new()
+    }
 }
 
 /// Creates [`Invariant`](super::Invariant) from the table of all invariants. A line has the name in workflows, the variant, and the

@@ -3,10 +3,11 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use super::{Invariant, RuleResult, Violation};
+use super::{Invariant, Invariants, RuleResult, Violation};
 use joinder_model::event::upstream::etcd::DEFAULT_MAX_LEARNERS;
 use joinder_model::event::{ClusterWatch, Event, Operation};
 use joinder_model::state::{ClusterState, KubeadmRun};
+use joinder_system::time_range::TimeRange;
 
 /// Why invariants about etcd's members do not apply.
 pub(super) const EXTERNAL_ETCD: &str = "etcd is external";
@@ -15,6 +16,7 @@ pub(super) const ONE_VOTER: &str = "there was one voter all the time";
 
 /// After `init`, samples and calls of clients have come within this time, even on a busy machine.
 const TIME_TO_FIRST_EVIDENCE: Duration = Duration::from_secs(3);
+const DETECTION_TIME: Duration = Duration::from_secs(5);
 
 /// What the invariants need to know about a case, in addition to its events.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -30,9 +32,9 @@ pub struct CaseSetup {
     pub has_etcd_services: bool,
     /// Whether kubeadm is to add members as learners. Up to 1.31, a feature gate turns that off.
     pub adds_learners: bool,
-    /// The nodes on which the workflow expects a join to fail. Its `joins` then judges the error, and what is left in etcd.
-    pub nodes_expected_to_fail: BTreeSet<String>,
-    /// The indexes of the `install` tasks, except those with `ignoreError`.
+    /// The only node to which the cluster's endpoint leads, if there is one.
+    pub endpoint_node: Option<String>,
+    /// The indexes of the tasks whose command starts kubeadm, and is watched doing so.
     pub installer_tasks: BTreeSet<usize>,
     /// The indexes of the tasks with `moveLeader`.
     pub tasks_that_move_leader: BTreeSet<usize>,
@@ -48,7 +50,7 @@ impl Default for CaseSetup {
             has_external_etcd: false,
             has_etcd_services: false,
             adds_learners: true,
-            nodes_expected_to_fail: BTreeSet::new(),
+            endpoint_node: None,
             installer_tasks: BTreeSet::new(),
             tasks_that_move_leader: BTreeSet::new(),
             watch: None,
@@ -67,24 +69,14 @@ pub(super) struct RuleContext<'a> {
     pub(super) invariant: Invariant,
     pub(super) state: &'a ClusterState,
     pub(super) setup: &'a CaseSetup,
-    /// Whether the workflow wants to see this invariant violated. A join that is expected to fail is then no excuse.
-    pub(super) is_violation_expected: bool,
+    pub(super) settings: &'a Invariants,
 }
 
 impl RuleContext<'_> {
-    /// Whether the last join of this node has failed, and the workflow expects that of the node.
-    pub(super) fn has_failed_as_expected(&self, node: &str) -> bool {
-        let is_expected_to_fail =
-            !self.is_violation_expected && self.setup.nodes_expected_to_fail.contains(node);
-        is_expected_to_fail && self.has_last_join_failed(node)
-    }
-
-    fn has_last_join_failed(&self, node: &str) -> bool {
-        let Some(node) = self.state.nodes.get(node) else {
-            return false;
-        };
-        let last_join = node.kubeadm_runs.iter().rfind(|run| run.command == "join");
-        last_join.is_some_and(|run| run.failure().is_some())
+    /// When harm that shows now can have been done: samples and their tolerances take a few seconds.
+    pub(super) fn recent_past(&self) -> TimeRange {
+        let delay = self.state.extend_for_slow_machine(DETECTION_TIME);
+        TimeRange::new(self.state.now.before(delay), self.state.now)
     }
 
     /// Returns the result of an invariant that has got nothing to judge from etcd. That is
@@ -173,7 +165,7 @@ impl Violation {
     /// Its verdict gets advice, unless the workflow wants to see the invariant violated.
     pub(super) fn possibly_intended(self, context: &RuleContext) -> Self {
         Self {
-            may_be_intended: !context.is_violation_expected,
+            may_be_intended: !context.settings.violated.contains(&context.invariant),
             ..self
         }
     }

@@ -1,5 +1,8 @@
 //! What an invariant finds: a violation, or its result at the end of a case.
 
+use joinder_model::event::{Harm, Incident};
+use joinder_system::time_range::TimeRange;
+
 /// A verdict lists at most this many passed checks.
 const MAX_LISTED_CHECKS: usize = 12;
 
@@ -12,13 +15,15 @@ pub(super) struct Violation {
     /// The node that is at fault, if one is. A known bug of its join may excuse the violation.
     pub(super) node: Option<String>,
     /// Further nodes that it is about.
-    pub(super) other_nodes: Vec<String>,
+    pub(super) other_nodes: Box<[String]>,
     /// Replaces the sentence that the invariant's name stands for.
     pub(super) sentence: Option<Box<str>>,
     /// Whether a workflow may intend it, so that its verdict should tell how to accept it.
     pub(super) may_be_intended: bool,
     /// Whether something was only too slow.
     pub(super) is_timeout: bool,
+    /// The harm that it shows, if a workflow can declare that.
+    pub(super) incident: Option<Box<Incident>>,
 }
 
 impl Violation {
@@ -28,10 +33,11 @@ impl Violation {
             actual: actual.into(),
             evidence: evidence.into(),
             node: None,
-            other_nodes: Vec::new(),
+            other_nodes: Box::default(),
             sentence: None,
             may_be_intended: false,
             is_timeout: false,
+            incident: None,
         }
     }
 
@@ -43,10 +49,25 @@ impl Violation {
         }
     }
 
-    pub(super) fn involving(mut self, nodes: impl IntoIterator<Item = impl ToString>) -> Self {
-        self.other_nodes
-            .extend(nodes.into_iter().map(|node| node.to_string()));
-        self
+    pub(super) fn involving(self, nodes: impl IntoIterator<Item = impl ToString>) -> Self {
+        let added = nodes.into_iter().map(|node| node.to_string());
+        Self {
+            other_nodes: self.other_nodes.into_iter().chain(added).collect(),
+            ..self
+        }
+    }
+
+    /// It shows this harm to the nodes that it has named so far.
+    pub(super) fn showing(self, harm: Harm, time: TimeRange) -> Self {
+        let nodes = self.node.iter().chain(&self.other_nodes).cloned().collect();
+        self.with_incident(Incident { harm, nodes, time })
+    }
+
+    pub(super) fn with_incident(self, incident: Incident) -> Self {
+        Self {
+            incident: Some(Box::new(incident)),
+            ..self
+        }
     }
 
     pub(super) fn with_sentence(self, sentence: impl Into<Box<str>>) -> Self {

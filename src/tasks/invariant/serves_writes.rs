@@ -5,7 +5,7 @@ use super::{AfterJoin, InspectedJoin, InvariantInfo, JoinCheck, NoVerdict};
 pub(super) const INFO: InvariantInfo = InvariantInfo {
     requirement: "a joined control-plane node's API server and its etcd each serve a write",
     evidence: "a write of the key `joinder/probe` to its member, and of the ConfigMap `joinder-probe` to its API server, with its own credentials",
-    tolerance: "10 s; no response while a fault stops processes or disrupts the network",
+    tolerance: "10 s; no response while an `outage`, `api-outage` or `disruption` of a control-plane node is intended",
     inconclusive_if: "the node could not be asked, or there was no response on a busy machine",
     origin: "`/readyz` does not write, and a load balancer hides one API server that cannot",
     needs_inspection: true,

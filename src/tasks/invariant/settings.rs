@@ -6,7 +6,7 @@ use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::Deserialize;
 
 use super::Invariant;
-use joinder_model::event::{CheckId, DamageKind};
+use joinder_model::event::{CheckId, Harm};
 
 /// Which invariants are checked, and what a violation does.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, JsonSchema)]
@@ -34,7 +34,7 @@ impl Invariants {
     }
 
     /// Only those that apply to a cluster that commands create.
-    pub(crate) fn of_watched_cluster() -> Self {
+    pub fn of_watched_cluster() -> Self {
         let mut settings = Self::none();
         settings
             .off
@@ -61,9 +61,9 @@ impl Invariants {
         self.off.contains(&invariant) || self.violated.contains(&invariant)
     }
 
-    /// Whether `off` or `violated` has each invariant that would report this damage.
-    pub fn accepts_damage(&self, kind: DamageKind) -> bool {
-        Invariant::reporters_of(kind)
+    /// Whether `off` or `violated` has each invariant that would report this damage to a member.
+    pub(super) fn accepts_damage(&self, damage: Harm) -> bool {
+        Invariant::reporters_of(damage)
             .iter()
             .all(|invariant| self.accepts_violation_of(*invariant))
     }
@@ -77,21 +77,13 @@ impl Invariants {
 }
 
 impl Invariant {
-    fn reporters_of(damage: DamageKind) -> &'static [Self] {
+    /// Damage to a member has no invariant of its own.
+    pub(super) fn reporters_of(damage: Harm) -> &'static [Self] {
         match damage {
-            // With two clusters, the writes may be read from the wrong one.
-            DamageKind::LostWrites | DamageKind::SecondCluster => &[Self::OneCluster],
-            DamageKind::MembersDisagree => &[Self::SameList],
-            DamageKind::UnstartedVoter => &[Self::Started, Self::Truthful],
-            DamageKind::LostMember => &[Self::AliveAtEnd],
+            Harm::MembersDisagree => &[Self::SameList],
+            Harm::UnstartedVoter => &[Self::Started, Self::Truthful],
+            _ => &[Self::AliveAtEnd],
         }
-    }
-
-    /// The damage that is no longer reported either if this invariant alone is turned off.
-    pub(super) fn damage_accepted_with_it(self) -> Option<DamageKind> {
-        DamageKind::ALL
-            .into_iter()
-            .find(|damage| Self::reporters_of(*damage) == [self])
     }
 
     /// Its name in verdicts, which includes its number if it has one: `I2 same-list`.

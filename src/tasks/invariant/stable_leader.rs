@@ -3,19 +3,20 @@
 use std::time::Duration;
 
 use super::{InvariantInfo, Rule, RuleContext, RuleResult, Violation};
-use joinder_model::event::{EtcdSample, Event, EventRecord};
+use joinder_model::event::{EtcdSample, Event, EventRecord, Harm};
 use joinder_model::state::ClusterState;
 use joinder_system::clock::Stamp;
 
 pub(super) const INFO: InvariantInfo = InvariantInfo {
     requirement: "the leader changes only if a member or a fault gave cause, and at most once more for each join",
     evidence: "the highest term in which a voter names a leader",
-    tolerance: "a cause counts from 15 s before to 3 s after the change: a member that stopped or started responding, a voter that never started, a reset, a fault, `moveLeader`",
+    tolerance: "a cause counts from 15 s before to 3 s after the change: a member that stopped or started responding, a voter that never started, a reset, an intended `lag` or `outage`, `moveLeader`",
     inconclusive_if: "no voter named a leader",
     origin: "joins were measured to change no leader; kubeadm's own tests allow one change",
     needs_kubeadm_events: true,
     needs_all_samples: true,
     needs_one_cluster: true,
+    harm: Some(Harm::Lag),
     ..InvariantInfo::DEFAULTS
 };
 

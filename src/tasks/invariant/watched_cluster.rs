@@ -1,20 +1,12 @@
-//! Which invariants apply to a cluster that commands create, and whether they count. It also looks for lost writes there.
-
-use std::time::Duration;
+//! Which invariants apply to a cluster that commands create, and whether they count.
 
 use super::{Invariant, RuleResult};
-use crate::expect::find_lost_writes;
-use joinder_model::event::{
-    CallKind, CallOutcome, ClusterWatch, Damage, ENFORCE_FLAG, Event, EventRecord, Judgement,
-    WatchNotice,
-};
-use joinder_model::state::{ClusterState, WatchRecord};
-use joinder_system::clock::{Stamp, human_duration};
-use joinder_system::time_range::TimeRange;
+use joinder_model::event::{ClusterWatch, ENFORCE_FLAG, Event, EventRecord, Judgement};
+use joinder_model::state::WatchRecord;
 
 /// They are about the run, whoever creates a cluster.
 const ABOUT_THE_RUN: [Invariant; 2] = [Invariant::Limits, Invariant::NothingLeft];
-const JUDGED_BY_SAMPLES: [Invariant; 9] = [
+const JUDGED_BY_SAMPLES: [Invariant; 10] = [
     Invariant::OneCluster,
     Invariant::SameList,
     Invariant::LearnerLimit,
@@ -24,15 +16,15 @@ const JUDGED_BY_SAMPLES: [Invariant; 9] = [
     Invariant::NoAlarm,
     Invariant::StableLeader,
     Invariant::LearnerFirst,
+    Invariant::NoEtcdCrash,
 ];
+const JUDGED_BY_CLIENTS: [Invariant; 2] = [Invariant::WriteGap, Invariant::WritesKept];
 const JUDGED_BY_RECORDED_JOINS: [Invariant; 4] = [
     Invariant::Started,
     Invariant::Truthful,
     Invariant::InitialCluster,
     Invariant::Promoted,
 ];
-/// Writes are read back every 10 s, so this allows for a few reads that fail.
-const MAX_TIME_OF_UNREAD_WRITES: Duration = Duration::from_secs(40);
 /// Before this version, the feature gate `EtcdLearnerMode` may be off.
 const FIRST_MINOR_WITH_ONLY_LEARNERS: u64 = 32;
 
@@ -41,95 +33,40 @@ impl Invariant {
     pub(crate) fn applies_to_watched_cluster(self) -> bool {
         JUDGED_BY_SAMPLES.contains(&self)
             || JUDGED_BY_RECORDED_JOINS.contains(&self)
-            || self == Self::WriteGap
+            || JUDGED_BY_CLIENTS.contains(&self)
     }
 }
 
 pub(super) struct WatchedClusterChecks {
     record: WatchRecord,
-    /// Earlier writes have gone with an earlier cluster.
-    cluster_began: Stamp,
-    has_reported_lost_writes: bool,
     has_member_responded: bool,
-    /// From the first to the last write that was acknowledged after the last read.
-    unread_writes: Option<TimeRange>,
 }
 
 impl WatchedClusterChecks {
     pub(super) fn new(plan: ClusterWatch) -> Self {
         Self {
             record: WatchRecord::new(plan),
-            cluster_began: Stamp::default(),
-            has_reported_lost_writes: false,
             has_member_responded: false,
-            unread_writes: None,
         }
     }
 
-    /// Returns the first loss of writes.
-    pub(super) fn apply(&mut self, entry: &EventRecord, state: &ClusterState) -> Option<Damage> {
-        if entry.event.begins_cluster() {
-            self.cluster_began = entry.time;
+    pub(super) fn apply(&mut self, entry: &EventRecord) {
+        match &entry.event {
+            Event::Watched { notice } => self.record.apply(notice, entry.time),
+            Event::EtcdSampled { sample, .. } if sample.status.is_some() => {
+                self.has_member_responded = true;
+            }
+            _ => {}
         }
-        self.track_evidence(entry);
-
-        let Event::Watched { notice } = &entry.event else {
-            return None;
-        };
-        self.record.apply(notice, entry.time);
-
-        let WatchNotice::WritesReadBack { read } = notice else {
-            return None;
-        };
-        if self.has_reported_lost_writes {
-            return None;
-        }
-        let damage = find_lost_writes(&state.client_history, read, self.cluster_began);
-        self.has_reported_lost_writes = damage.is_some();
-        damage
     }
 
     pub(super) fn has_external_etcd(&self) -> bool {
         self.record.has_external_etcd
     }
 
-    fn track_evidence(&mut self, entry: &EventRecord) {
-        match &entry.event {
-            Event::EtcdSampled { sample, .. } if sample.status.is_some() => {
-                self.has_member_responded = true;
-            }
-            Event::ClientCallFinished { call }
-                if call.kind == CallKind::Write && call.outcome == CallOutcome::Ok =>
-            {
-                let first = self.unread_writes.map_or(entry.time, |range| range.start);
-                self.unread_writes = Some(TimeRange::new(first, entry.time));
-            }
-            Event::Watched {
-                notice: WatchNotice::WritesReadBack { .. },
-            } => self.unread_writes = None,
-            _ => {}
-        }
-    }
-
-    fn describe_missing_evidence(
-        &self,
-        invariant: Invariant,
-        state: &ClusterState,
-    ) -> Option<String> {
-        if let Some(reason) = self.record.describe_missing_nodes() {
-            return Some(reason);
-        }
-        if !self.has_member_responded {
-            return Some("no member of etcd has responded".to_owned());
-        }
-
-        let unread_time = self.unread_writes?.duration();
-        let is_too_long = unread_time > state.extend_for_slow_machine(MAX_TIME_OF_UNREAD_WRITES);
-        (invariant == Invariant::OneCluster && is_too_long).then(|| {
-            format!(
-                "the writes of the last {} could not be read back",
-                human_duration(unread_time)
-            )
+    fn describe_missing_evidence(&self) -> Option<String> {
+        self.record.describe_missing_nodes().or_else(|| {
+            (!self.has_member_responded).then(|| "no member of etcd has responded".to_owned())
         })
     }
 
@@ -140,7 +77,7 @@ impl WatchedClusterChecks {
             None
         } else if !invariant.applies_to_watched_cluster() {
             Some(Exemption::NotCreatedByJoinder)
-        } else if invariant == Invariant::WriteGap && !record.plan.is_enforced {
+        } else if JUDGED_BY_CLIENTS.contains(&invariant) && !record.plan.is_enforced {
             Some(Exemption::NoClients)
         } else if invariant == Invariant::LearnerFirst && may_add_voters(&record.kubernetes) {
             Some(Exemption::MayAddVoters)
@@ -153,19 +90,14 @@ impl WatchedClusterChecks {
     }
 
     /// Corrects what a rule has concluded at the end of the case for what joinder has not seen.
-    pub(super) fn correct_result(
-        &self,
-        invariant: Invariant,
-        result: RuleResult,
-        state: &ClusterState,
-    ) -> RuleResult {
+    pub(super) fn correct_result(&self, invariant: Invariant, result: RuleResult) -> RuleResult {
         if let Some(exemption) = self.find_exemption(invariant) {
             return RuleResult::NotApplicable(exemption.to_string());
         }
         if ABOUT_THE_RUN.contains(&invariant) || matches!(result, RuleResult::Violated(_)) {
             return result;
         }
-        match self.describe_missing_evidence(invariant, state) {
+        match self.describe_missing_evidence() {
             Some(reason) => RuleResult::Inconclusive(reason),
             None => result,
         }
@@ -214,7 +146,7 @@ fn may_add_voters(kubernetes: &str) -> bool {
 mod tests {
     use super::*;
     use crate::invariant::event_fixture::EventFixture;
-    use joinder_model::event::{DamageKind, MemberMilestone, Verdict};
+    use joinder_model::event::{Harm, MemberMilestone, Verdict, WatchNotice};
 
     fn one_voter(kubernetes: &str) -> EventFixture {
         EventFixture::attached(kubernetes, 3)
@@ -303,14 +235,14 @@ mod tests {
         });
 
         assert_eq!(
-            enforced(unread.clone().reads_back(1, 1), Invariant::OneCluster),
+            enforced(unread.clone().reads_back(1, 1), Invariant::WritesKept),
             Verdict::Pass
         );
-        for events in [silent, unread] {
-            assert_eq!(
-                enforced(events, Invariant::OneCluster),
-                Verdict::Inconclusive
-            );
+        for (events, invariant) in [
+            (silent, Invariant::OneCluster),
+            (unread, Invariant::WritesKept),
+        ] {
+            assert_eq!(enforced(events, invariant), Verdict::Inconclusive);
         }
     }
 
@@ -361,22 +293,25 @@ mod tests {
             .writes_unique_key(2);
         let initialized_again = written
             .clone()
+            .starts_unrecorded_kubeadm(1, "reset")
+            .does_not_answer(1)
+            .wait_ms(10)
             .starts_unrecorded_kubeadm(1, "init")
             .lists_voters(1, &[1]);
 
         let lost = written
             .clone()
             .reads_back(2, 2)
-            .judge_watched(Invariant::OneCluster, true);
+            .judge_watched(Invariant::WritesKept, true);
         assert_eq!(
             (lost.verdict, lost.damage()),
-            (Verdict::Fail, Some(DamageKind::LostWrites))
+            (Verdict::Fail, Some(Harm::LostWrites))
         );
         for events in [
             written.reads_back(1, 2),
             initialized_again.writes_unique_key(3).reads_back(3, 3),
         ] {
-            assert_eq!(enforced(events, Invariant::OneCluster), Verdict::Pass);
+            assert_eq!(enforced(events, Invariant::WritesKept), Verdict::Pass);
         }
     }
 }

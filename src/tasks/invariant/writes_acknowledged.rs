@@ -5,7 +5,7 @@ use std::time::Duration;
 use super::member_answers::contains_voter;
 use super::{InvariantInfo, Rule, RuleContext, RuleResult, Violation};
 use joinder_model::event::upstream::etcd::quorum;
-use joinder_model::event::{CallKind, CallOutcome, ClientCall, Event, EventRecord};
+use joinder_model::event::{CallKind, CallOutcome, ClientCall, Event, EventRecord, Harm};
 use joinder_model::state::ClusterState;
 use joinder_system::clock::{Stamp, human_duration};
 use joinder_system::time_range::TimeRange;
@@ -14,11 +14,12 @@ pub(super) const INFO: InvariantInfo = InvariantInfo {
     number: Some(6),
     requirement: "with a quorum, a write is acknowledged at least every 5s; every 10s while the second voter joins",
     evidence: "calls of joinder's own clients, and the members' statuses",
-    tolerance: "counted from the latest of: the first write that waits, the last acknowledgement, 5 s after a member was unavailable, a reset or a fault",
+    tolerance: "counted from the latest of: the first write that waits, the last acknowledgement, 5 s after a member came or went, or an intended `lag`",
     inconclusive_if: "the clients ran, and no write was acknowledged, or the writer of a voter was silent",
     origin: "with two voters instead of one, every write needs both",
     needs_all_samples: true,
     needs_one_cluster: true,
+    harm: Some(Harm::Lag),
     ..InvariantInfo::DEFAULTS
 };
 
@@ -120,7 +121,8 @@ impl WritesAcknowledged {
         // A removed member may still call itself a voter, so only those in the list count.
         let answering_voters = state
             .voter_reports()
-            .filter(|voter| contains_voter(&list.value, voter.status.value.id));
+            .filter(|voter| contains_voter(&list.value, voter.status.value.id))
+            .filter(|voter| state.is_answering(voter.node) && !state.is_kept_down(voter.node));
         if answering_voters.count() < quorum(voter_count) {
             self.last_without_quorum = Some(state.now);
         }
@@ -143,6 +145,10 @@ impl WritesAcknowledged {
             None => vec![seq],
         };
 
+        if write.outcome == CallOutcome::Ok {
+            self.record_acknowledgement(write.ended, seq);
+        }
+
         if gap.duration() > self.allowed_duration_of(gap, state) {
             let actual = format!(
                 "no write was acknowledged for {}, with {} voters",
@@ -154,10 +160,6 @@ impl WritesAcknowledged {
         if gap.duration() > self.longest_gap {
             self.longest_gap = gap.duration();
             self.longest_gap_evidence = evidence;
-        }
-
-        if write.outcome == CallOutcome::Ok {
-            self.record_acknowledgement(write.ended, seq);
         }
         Ok(())
     }
@@ -189,7 +191,7 @@ impl WritesAcknowledged {
         }
 
         // After a fault or a stopped member, etcd may need some time for an election.
-        if let Some(disturbed) = state.last_disturbance() {
+        if let Some(disturbed) = state.steady_since() {
             start = start.max(disturbed.after(state.extend_for_slow_machine(SETTLE_TIME)));
         }
 

@@ -1,5 +1,6 @@
 //! Makes plans from a file: one for each case, with tasks that are checked against each other.
 
+mod breaks;
 mod case_planner;
 mod client_load;
 mod cluster_checks;
@@ -11,6 +12,7 @@ mod faults;
 mod file_planner;
 mod ignored_settings;
 mod installers;
+mod intents;
 mod join_flags;
 mod known_bad;
 mod kubeadm_documents;
@@ -23,6 +25,7 @@ mod types;
 mod unused_values;
 mod upgrades;
 
+pub use breaks::Breaks;
 pub use case_planner::Workflow;
 pub use cluster_checks::is_valid_mount;
 pub use cluster_planner::{
@@ -32,6 +35,7 @@ pub(crate) use cluster_watch::plan_cluster_watch;
 pub use file_planner::PlannedFile;
 pub use file_planner::plan_text;
 pub(crate) use file_planner::{OtherLanguage, plan_file};
+pub use intents::PlannedIntent;
 pub use options::PlanOptions;
 pub use options::{ArtifactsLocation, ClusterFlags, OFFLINE_VARIABLE, VERSION_VAR, WatchFlags};
 pub use task::{Group, Step, Task};

@@ -5,6 +5,7 @@ use std::time::Duration;
 use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer};
 
+use super::Breaks;
 use crate::expect::{Expectations, Joins, StepKind};
 use crate::fault::{Fault, StepActivity};
 use crate::step::{
@@ -35,13 +36,15 @@ pub struct Task {
     /// Run it even after a failure or a stop.
     #[serde(default)]
     pub force: bool,
-    /// Its failure does not make the run fail.
+    /// Its failure does not make the run fail. Harm that it does still counts.
     #[serde(default)]
     pub ignore_error: bool,
     /// Run it only with these versions. Default: with any.
     pub when: Option<When>,
     /// Run it only if the step of this task has failed, which must be the last earlier task with `ignoreError`. Default: always.
     pub if_failed: Option<String>,
+    /// Harm that it does on purpose. Default: only [what its step and its faults intend](invariants.md#what-is-intended).
+    pub breaks: Option<Breaks>,
     /// Faults that are injected while the step runs.
     #[serde(default)]
     pub faults: Vec<Fault>,
@@ -81,6 +84,7 @@ impl Task {
             ignore_error: false,
             when: None,
             if_failed: None,
+            breaks: None,
             faults: Vec::new(),
             watch_calls: false,
             watch_kubeadm: false,

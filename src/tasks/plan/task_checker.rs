@@ -62,6 +62,14 @@ impl TaskChecker<'_> {
         let nodes_before = self.cluster.topology.nodes.clone();
         let had_management_cluster = self.cluster.is_managed_by_cluster_api();
         self.check_step(task, &step_path, findings);
+        if let Some(breaks) = &task.breaks {
+            let has_planned_nodes =
+                self.cluster.is_initialized() && !self.cluster.is_managed_by_cluster_api();
+            let nodes_remain = nodes_before.len() <= self.cluster.topology.nodes.len();
+            let topology =
+                Some(&self.cluster.topology).filter(|_| has_planned_nodes && nodes_remain);
+            breaks.check(topology, &path.key("breaks"), findings);
+        }
         external_etcd::check_task(task, &self.cluster.topology, path, findings);
         self.track_unhealed_faults(&task.step, &step_path, findings);
         self.check_faults(task, nodes_before, had_management_cluster, path, findings);

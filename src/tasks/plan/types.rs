@@ -1,10 +1,10 @@
 //! A plan: one case, ready to run.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use super::{Step, Task};
-use crate::expect::{Joins, KnownBad};
+use crate::expect::KnownBad;
 use crate::invariant::{CaseSetup, Invariants};
 use crate::step::Order;
 use joinder_cluster::Topology;
@@ -13,7 +13,7 @@ use joinder_cluster::kubeadm::overrides::{KubeadmOverrides, PatchError};
 use joinder_cluster::kubeadm::version_rules::VersionError;
 use joinder_cluster::kubeadm::versioned_settings::MissingSetting;
 use joinder_model::event::{ClusterWatch, TaskLines, TaskPlan};
-use joinder_model::workflow::{ClusterSpec, Load, Selector, SelectorTerm, Timeouts};
+use joinder_model::workflow::{ClusterSpec, Load, Timeouts};
 
 /// The language of a workflow; it also decides by which rules the workflow runs.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -134,7 +134,7 @@ impl Plan {
                 || patches.cluster_setting("/etcd/external").is_some(),
             adds_learners,
             watch: self.watch.clone(),
-            nodes_expected_to_fail: self.nodes_expected_to_fail(),
+            endpoint_node: self.topology.endpoint_node().map(str::to_owned),
             tasks_that_move_leader: self
                 .all_tasks()
                 .filter(|task| matches!(&task.step, Step::Member(member) if member.moves_leader()))
@@ -142,29 +142,10 @@ impl Plan {
                 .collect(),
             installer_tasks: self
                 .all_tasks()
-                .filter(|task| matches!(task.step, Step::Install(_)) && !task.ignore_error)
+                .filter(|task| task.watches_kubeadm())
                 .map(|task| task.index)
                 .collect(),
         }
-    }
-
-    /// Returns the names of the nodes whose join may fail according to some task's expectations.
-    fn nodes_expected_to_fail(&self) -> BTreeSet<String> {
-        let selector = Selector(
-            self.all_tasks()
-                .flat_map(nodes_that_may_fail_to_join)
-                .collect(),
-        );
-        let short_names = self.topology.select(&selector).nodes;
-
-        // Short names such as `cp2` are turned into the full names.
-        let mut names = BTreeSet::new();
-        for node in &self.topology.nodes {
-            if short_names.contains(&node.numbered()) {
-                names.insert(node.name.clone());
-            }
-        }
-        names
     }
 
     /// Whether any join is delayed at random without a seed in the file, so that it depends on the seed of the round.
@@ -228,6 +209,10 @@ impl Plan {
         self.tasks.iter().flat_map(Task::with_group_tasks)
     }
 
+    pub fn find_task(&self, index: usize) -> Option<&Task> {
+        self.all_tasks().find(|task| task.index == index)
+    }
+
     /// Summarizes all tasks in one flat list, in which the tasks of a group follow the group.
     pub fn outline(&self) -> Vec<TaskPlan> {
         let mut outline = Vec::new();
@@ -252,6 +237,7 @@ impl Plan {
             description: task.description.clone(),
             timeout: task.timeout.duration(),
             force: task.force,
+            ignore_error: task.ignore_error,
             role: task.step.role(),
             script: match &task.step {
                 Step::Exec(exec) => exec.short_script(),
@@ -275,15 +261,6 @@ impl Plan {
             return words.join(" ");
         }
         step.describe()
-    }
-}
-
-fn nodes_that_may_fail_to_join(task: &Task) -> Vec<SelectorTerm> {
-    match &task.expect.joins {
-        Some(Joins::Failing(failures)) => failures.iter().map(|(node, _)| node.clone()).collect(),
-        // joinder predicts the results during the run, so any join may fail.
-        Some(Joins::Oracle) => vec![SelectorTerm::All],
-        Some(Joins::Ok) | None => Vec::new(),
     }
 }
 

@@ -19,7 +19,7 @@ const SAMPLE_INTERVAL: Duration = Duration::from_millis(500);
 /// ```yaml
 /// - {name: it may, advise: {is: "yes"}}
 /// - {name: etcd ends, exec: {nodes: cp2, command: [mv, /etc/kubernetes/manifests/etcd.yaml, /kind/]}}
-/// - {name: it may not, advise: {is: "no", because: quorum, within: 30s}}
+/// - {name: it may not, advise: {is: "no", because: quorum, within: 30s}, breaks: {nodes: cp2, harm: [outage]}}
 /// ```
 ///
 /// [watch.md](watch.md#joinder-advise) lists the rules. Fails when the time is up, with the first and the last advice.

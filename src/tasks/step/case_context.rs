@@ -13,7 +13,7 @@ use joinder_cluster::observe::Observer;
 use joinder_cluster::{Cluster, ClusterImages, CreateOptions, Topology};
 use joinder_containers::engine::ContainerEngine;
 use joinder_containers::engine::label::Lifetime;
-use joinder_model::event::{Event, NodeChange};
+use joinder_model::event::{Harm, IntentSource};
 use joinder_model::state::Bus;
 use joinder_model::workflow::Load;
 use joinder_system::clock::Stamp;
@@ -146,25 +146,27 @@ impl CaseContext {
         Ok(())
     }
 
-    /// Steps announce that they stop or start etcd, so that invariants do not blame etcd for the outage.
-    pub(super) fn publish_node_change(&self, node: &Node, change: NodeChange) {
-        self.events.publish(Event::NodeChanged {
-            node: node.name.clone(),
-            change,
-        });
+    /// Announces that a step is about to stop the node's etcd, and keeps it down until [`Self::release_etcd`].
+    pub(super) fn intend_etcd_outage(&self, node: &Node) {
+        let (nodes, harm) = (vec![node.name.clone()], Harm::OF_STOP);
+        self.events
+            .publish(IntentSource::Step.begin(nodes, &harm, Stamp::now()));
     }
 
-    /// Awaits `work`, which stops the node's etcd for a while. Events before and after it tell the invariants that the
-    /// outage is intended.
+    pub(super) fn release_etcd(&self, node: &Node) {
+        self.events
+            .publish(IntentSource::Step.end(Some(&node.name)));
+    }
+
+    /// Awaits `work`, which stops the node's etcd for a while.
     pub(super) async fn with_intended_etcd_outage<T>(
         &self,
         node: &Node,
         work: impl Future<Output = T>,
     ) -> T {
-        let began = Stamp::now();
-        self.publish_node_change(node, NodeChange::EtcdStopped { began });
+        self.intend_etcd_outage(node);
         let result = work.await;
-        self.publish_node_change(node, NodeChange::EtcdStarted);
+        self.release_etcd(node);
         result
     }
 

@@ -90,7 +90,7 @@ impl Reset {
         ])
     }
 
-    fn runs_kubeadm(&self) -> bool {
+    pub(crate) fn runs_kubeadm(&self) -> bool {
         self.parts().contains(&ResetPart::Kubeadm)
     }
 

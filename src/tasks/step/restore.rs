@@ -18,7 +18,7 @@ use super::{
 use joinder_agent::node_layout::{API_SERVER_MANIFEST_NAME, ETCD_MANIFEST_NAME, NodeLayout};
 use joinder_cluster::node::{Node, path};
 use joinder_cluster::{Cluster, member_status, peer_url};
-use joinder_model::event::{Event, NodeChange};
+use joinder_model::event::Event;
 use joinder_model::workflow::{Findings, KeyPath, Selector};
 use joinder_system::clock::Stamp;
 use joinder_system::stop::Stop;
@@ -54,7 +54,9 @@ const RESTART_CLIENTS: &str = include_str!("shell/restart_clients.sh");
 ///
 /// ```yaml
 /// - {name: backup, backup: {}}
-/// - {name: damage, exec: {nodes: control-planes, script: rm -rf /var/lib/etcd/member/wal}}
+/// - name: damage
+///   exec: {nodes: control-planes, script: rm -rf /var/lib/etcd/member/wal}
+///   breaks: {nodes: control-planes, harm: [crash, outage]}
 /// - {name: restore, timeout: 10m, restore: {}, expect: {lostWrites: {max: 0}, progress: {}}}
 /// ```
 ///
@@ -410,11 +412,8 @@ impl RestoreProcedure<'_> {
 
     /// Stops etcd and the API server on each node, and waits until their containers are gone.
     async fn stop_etcd_and_api_servers(&self) -> Result<()> {
-        let began = Stamp::now();
-        // Publish the stop first, so that the outage is known to be on purpose from its beginning.
         for node in self.nodes {
-            self.context
-                .publish_node_change(node, NodeChange::EtcdStopped { began });
+            self.context.intend_etcd_outage(node);
         }
 
         // The script moves their manifests into this folder, so that the kubelet does not start them again.
@@ -442,8 +441,7 @@ impl RestoreProcedure<'_> {
         )
         .await?;
         for node in self.nodes {
-            self.context
-                .publish_node_change(node, NodeChange::EtcdStarted);
+            self.context.release_etcd(node);
         }
         self.wait_on_each_node("etcd has a leader", async |node| {
             check_knows_leader(&member_status(node).await?)

@@ -80,6 +80,7 @@ impl From<models::ContainerSummary> for Container {
             state: text_or_empty(summary.state.as_ref()),
             // Docker's list of containers has no field for the exit code.
             exit_code: None,
+            started_at: None,
             address: networks.and_then(first_address),
             ports: published_ports(&summary.ports.unwrap_or_default()),
         }
@@ -114,6 +115,7 @@ impl From<models::ContainerInspectResponse> for Container {
             image: config.image.unwrap_or_default(),
             state: text_or_empty(state.status.as_ref()),
             exit_code: state.exit_code,
+            started_at: state.started_at,
             address: networks.and_then(first_address),
             ports: host_ports(configured_bindings.unwrap_or_default()),
         }

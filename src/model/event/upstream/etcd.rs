@@ -253,6 +253,20 @@ pub enum EtcdLogMessage {
     Serving,
 }
 
+pub const START_MESSAGE: &str = "starting an etcd server";
+/// Logged on SIGTERM and SIGINT (`pkg/osutil`).
+pub const SHUTDOWN_MESSAGE: &str = "received signal; shutting down";
+/// How Go's runtime and its package `flag` begin their last words, which are not JSON.
+pub const FATAL_LINE_PREFIXES: [&str; 7] = [
+    "panic: ",
+    "fatal error: ",
+    "SIGABRT: ",
+    "SIGQUIT: ",
+    "SIGSEGV: ",
+    "flag provided but not defined",
+    "invalid value ",
+];
+
 /// How a line of etcd's JSON log is recognized.
 #[derive(Clone, Copy, Debug)]
 pub struct LogPattern {
@@ -266,7 +280,7 @@ pub struct LogPattern {
 /// From `server/etcdserver/api/membership/cluster.go`, `server/etcdserver/server.go` and `server/embed` (3.5.16, 3.6.16).
 pub const LOG_PATTERNS: [LogPattern; 7] = [
     LogPattern {
-        text: "starting an etcd server",
+        text: START_MESSAGE,
         message: EtcdLogMessage::Starting,
         member_key: None,
     },

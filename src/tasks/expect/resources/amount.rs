@@ -138,6 +138,14 @@ pub(super) trait MeasureBounds {
     /// The bounds, with the nodes and the time that they are for.
     fn describe(&self) -> String;
 
+    /// The measurements that the bounds are about.
+    fn query<'a>(
+        &self,
+        component: Component,
+        measure: Measure,
+        context: &JudgeContext<'a>,
+    ) -> MeasurementQuery<'a>;
+
     fn judge(
         &self,
         component: Component,
@@ -181,6 +189,22 @@ impl<T: Unit> MeasureBounds for Amount<T> {
         format!("{} {nodes}{time}", self.describe_bounds())
     }
 
+    fn query<'a>(
+        &self,
+        component: Component,
+        measure: Measure,
+        context: &JudgeContext<'a>,
+    ) -> MeasurementQuery<'a> {
+        MeasurementQuery {
+            state: context.state,
+            component,
+            measure,
+            range: context.covered_range(self.time_scope),
+            step_ended: context.step_ended,
+            needs_earlier_values: self.has_ratio_to(),
+        }
+    }
+
     /// Compares what was measured of one component with the bounds.
     fn judge(
         &self,
@@ -188,14 +212,7 @@ impl<T: Unit> MeasureBounds for Amount<T> {
         measure: Measure,
         context: &JudgeContext<'_>,
     ) -> Conclusion {
-        let query = MeasurementQuery {
-            state: context.state,
-            component,
-            measure,
-            range: context.covered_range(self.time_scope),
-            needs_earlier_values: self.has_ratio_to(),
-        };
-
+        let query = self.query(component, measure, context);
         self.judge_measurements(&Measurements::collect(&query, self.node_scope))
     }
 }

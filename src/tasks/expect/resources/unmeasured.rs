@@ -23,6 +23,8 @@ pub(super) enum Unmeasured {
     NoMetric(&'static str),
     /// The component runs, but there is no value.
     NoValue,
+    /// The last value is from before the end of the step, and nothing shows that the component has ended.
+    NoFreshValue,
     /// The component ran before the task, but there is no value from then.
     NoEarlierValue,
 }
@@ -36,6 +38,7 @@ impl fmt::Display for Unmeasured {
                 "was not measured: its etcd does not report the metric {name}"
             ),
             Self::NoValue => f.write_str("was not measured"),
+            Self::NoFreshValue => f.write_str("was not measured after the step"),
             Self::NoEarlierValue => f.write_str("was not measured before the step"),
         }
     }
@@ -47,6 +50,7 @@ pub(super) struct MeasurementQuery<'a> {
     pub(super) component: Component,
     pub(super) measure: Measure,
     pub(super) range: TimeRange,
+    pub(super) step_ended: Stamp,
     /// Whether values from before that time are needed too.
     pub(super) needs_earlier_values: bool,
 }
@@ -69,7 +73,7 @@ impl MeasurementQuery<'_> {
     pub(super) fn unmeasured_nodes(&self) -> BTreeMap<String, Unmeasured> {
         let mut unmeasured = BTreeMap::new();
         for (node_name, node) in &self.state.nodes {
-            if node.is_removed || self.is_held_down(node_name) {
+            if node.is_removed || self.state.is_kept_down(node_name) {
                 continue;
             }
             if let Some(reason) = self.reason_if_unmeasured(node_name, node) {
@@ -79,13 +83,13 @@ impl MeasurementQuery<'_> {
         unmeasured
     }
 
-    /// Whether the workflow has stopped or disconnected this node or its member, and has not undone
-    /// that.
-    fn is_held_down(&self, node_name: &str) -> bool {
-        self.state
-            .downtimes
-            .iter()
-            .any(|down| down.node == node_name && down.released.is_none())
+    /// Whether a node that joinder can reach has yet to send a sample from after the step. That includes nodes that are
+    /// kept down, because a member that is only disconnected still runs.
+    pub(super) fn awaits_fresh_sample(&self) -> bool {
+        self.state.nodes.iter().any(|(node_name, node)| {
+            let is_reachable = !node.is_removed && self.state.lost_reason(node_name).is_none();
+            is_reachable && self.is_stale(node_name)
+        })
     }
 
     /// Returns why the measurement is missing or incomplete for this node, or `None` if nothing is missing.
@@ -95,9 +99,17 @@ impl MeasurementQuery<'_> {
             return Some(Unmeasured::NoMetric(metric));
         }
         // Where the component does not run, there is nothing to measure.
-        if !self.is_expected_to_run(node_name, node) {
-            return None;
+        if self.is_expected_to_run(node_name, node)
+            && let Some(reason) = self.reason_if_value_is_missing(node_name, node)
+        {
+            return Some(reason);
         }
+        // An etcd that does not answer may still run, so this also applies where it is not expected to.
+        self.is_stale(node_name).then_some(Unmeasured::NoFreshValue)
+    }
+
+    /// Returns why a value is missing on a node that runs the component.
+    fn reason_if_value_is_missing(&self, node_name: &str, node: &NodeState) -> Option<Unmeasured> {
         if let Some(reason) = self.state.lost_reason(node_name) {
             return Some(Unmeasured::ConnectionLost(reason.to_owned()));
         }
@@ -113,6 +125,25 @@ impl MeasurementQuery<'_> {
             return Some(Unmeasured::NoEarlierValue);
         }
         None
+    }
+
+    /// Whether the node has a value that may lack the last part of the step.
+    fn is_stale(&self, node_name: &str) -> bool {
+        // A process that has ended uses nothing more. A node's own sample is published after those of its components, so
+        // none of them is still to come.
+        let has_ended = self.has_fresh_sample(node_name, Component::Node, Measure::Cpu)
+            && !self.has_fresh_sample(node_name, self.component, Measure::Cpu);
+
+        self.has_value(node_name, self.component, self.measure)
+            && !self.has_fresh_sample(node_name, self.component, self.measure)
+            && !has_ended
+    }
+
+    /// Whether the query's time range has a sample that was taken after the step.
+    fn has_fresh_sample(&self, node_name: &str, component: Component, measure: Measure) -> bool {
+        let after_step = TimeRange::new(self.step_ended, self.range.end);
+        let recorded = &self.state.measurements;
+        recorded.has_sample_in(node_name, component.as_str(), measure, after_step)
     }
 
     /// Whether the component should be running on this node, as far as the events show, so that
@@ -181,8 +212,7 @@ impl MeasurementQuery<'_> {
     /// Whether this measure of this component was taken on the node within the query's time range.
     fn has_value(&self, node_name: &str, component: Component, measure: Measure) -> bool {
         let recorded = &self.state.measurements;
-        let values = recorded.amounts_between(component.as_str(), measure, self.range);
-        values.contains_key(node_name)
+        recorded.has_sample_in(node_name, component.as_str(), measure, self.range)
     }
 
     fn has_earlier_value(&self, node_name: &str) -> bool {

@@ -4,9 +4,8 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use super::gaps::ranges_between;
-use joinder_model::event::upstream::etcd::quorum;
 use joinder_model::event::{MemberId, MemberMilestone};
-use joinder_model::state::{ClusterState, MemberHistory, Observation};
+use joinder_model::state::{ClusterState, Observation};
 use joinder_system::clock::Stamp;
 use joinder_system::time_range::TimeRange;
 
@@ -44,7 +43,7 @@ fn count_other_voters(state: &ClusterState, except: MemberId, time: Stamp) -> us
     state
         .members
         .iter()
-        .filter(|(id, member)| **id != except && is_voter_at(member, time))
+        .filter(|(id, member)| **id != except && member.was_voter_at(time))
         .count()
 }
 
@@ -53,7 +52,7 @@ fn count_other_voters(state: &ClusterState, except: MemberId, time: Stamp) -> us
 pub(super) fn planned_outages(state: &ClusterState, range: TimeRange) -> Vec<TimeRange> {
     let change_times = quorum_change_times(state, range);
     let periods_without_quorum =
-        ranges_between(&change_times).filter(|period| is_quorum_taken_down(state, period.start));
+        ranges_between(&change_times).filter(|period| state.was_quorum_kept_down_at(period.start));
     merge_adjacent(periods_without_quorum)
 }
 
@@ -74,11 +73,9 @@ fn merge_adjacent(ranges: impl Iterator<Item = TimeRange>) -> Vec<TimeRange> {
 fn quorum_change_times(state: &ClusterState, range: TimeRange) -> Vec<Stamp> {
     let mut times = BTreeSet::from([range.start, range.end]);
 
-    for downtime in &state.downtimes {
-        times.insert(downtime.start);
-        if let Some(recovered) = downtime.recovered {
-            times.insert(recovered);
-        }
+    for outage in state.intents.outages() {
+        times.insert(outage.start);
+        times.extend(outage.recovered);
     }
 
     for member in state.members.values() {
@@ -95,41 +92,4 @@ fn quorum_change_times(state: &ClusterState, range: TimeRange) -> Vec<Stamp> {
         .into_iter()
         .filter(|time| range.contains(*time))
         .collect()
-}
-
-/// Whether the workflow had taken so many voters down at this time that the others were no quorum.
-fn is_quorum_taken_down(state: &ClusterState, time: Stamp) -> bool {
-    let voters: Vec<&MemberHistory> = state
-        .members
-        .values()
-        .filter(|member| is_voter_at(member, time))
-        .collect();
-    let down_count = voters
-        .iter()
-        .filter(|voter| is_taken_down(state, voter, time))
-        .count();
-
-    let running_count = voters.len() - down_count;
-    down_count > 0 && running_count < quorum(voters.len())
-}
-
-/// Whether the member had been observed as a voter by this time, and was not yet removed.
-fn is_voter_at(member: &MemberHistory, time: Stamp) -> bool {
-    let is_promoted = member
-        .voter_since()
-        .is_some_and(|promoted| promoted.time <= time);
-    let is_removed = member
-        .observation_of(MemberMilestone::Removed)
-        .is_some_and(|removed| removed.time <= time);
-    is_promoted && !is_removed
-}
-
-/// Whether the workflow had stopped or disconnected this member before this time, and the member
-/// had not recovered yet.
-fn is_taken_down(state: &ClusterState, member: &MemberHistory, time: Stamp) -> bool {
-    state.downtimes.iter().any(|downtime| {
-        member.is_on_node(&downtime.node)
-            && downtime.start <= time
-            && downtime.recovered.is_none_or(|recovered| time < recovered)
-    })
 }

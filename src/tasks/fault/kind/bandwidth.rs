@@ -9,6 +9,7 @@ use crate::fault::{
     CheckContext, FaultAction, FaultContext, Guard, InjectError, Target, TrafficControl,
 };
 use joinder_agent::traffic::Shape;
+use joinder_model::event::Harm;
 use joinder_model::workflow::{Findings, Selector, Size};
 
 /// Limits how fast nodes send.
@@ -69,8 +70,10 @@ impl FaultAction for Bandwidth {
         };
 
         let mut guard = ShapedNodes::new(Shape::Rate(bytes_per_second(self.rate)));
-        for node in context.select_nodes(&self.nodes).await? {
-            guard.add(&node, destinations.clone()).await?;
+        let nodes = context.select_nodes(&self.nodes).await?;
+        context.intend(&nodes, &[Harm::Disruption]);
+        for node in &nodes {
+            guard.add(node, destinations.clone()).await?;
         }
         Ok(Box::new(guard))
     }

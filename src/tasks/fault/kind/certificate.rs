@@ -18,6 +18,7 @@ use crate::fault::{
 use joinder_agent::node_layout::NodeLayout;
 use joinder_agent::pki::{Authority, CertificateSpec, IssuedCertificate, KeyUsage, PkiError};
 use joinder_cluster::node::{Node, NodeError, path};
+use joinder_model::event::Harm;
 use joinder_model::workflow::Selector;
 
 const HOUR: Duration = Duration::from_hours(1);
@@ -76,6 +77,14 @@ impl Certificate {
             Self::EtcdPeer => "etcd/peer",
             Self::EtcdHealthcheckClient => "etcd/healthcheck-client",
             Self::ApiserverEtcdClient => "apiserver-etcd-client",
+        }
+    }
+
+    fn harm_if_bad(self) -> &'static [Harm] {
+        match self {
+            Self::EtcdServer | Self::EtcdPeer => &[Harm::Lag],
+            Self::ApiserverEtcdClient => &[Harm::ApiOutage],
+            Self::EtcdHealthcheckClient => &[],
         }
     }
 
@@ -164,6 +173,7 @@ impl FaultAction for BadCertificate {
         }
 
         let nodes = context.select_nodes(&self.nodes).await?;
+        context.intend(&nodes, self.certificate.harm_if_bad());
         let mut replaced = ReplacedCertificates {
             certificate: self.certificate,
             flaw: self.flaw,

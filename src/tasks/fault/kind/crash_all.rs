@@ -39,6 +39,8 @@ impl FaultAction for CrashAll {
     }
 
     async fn inject(&self, context: &FaultContext) -> Result<Box<dyn Guard>, InjectError> {
-        kill_nodes(context.shared.cluster.nodes.clone(), context).await
+        let nodes = context.shared.cluster.nodes.clone();
+        context.intend(&nodes, Component::Node.harm_of_stop());
+        kill_nodes(nodes, context).await
     }
 }

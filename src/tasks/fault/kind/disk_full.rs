@@ -9,6 +9,7 @@ use serde::Deserialize;
 use crate::fault::disk::{etcd_data_dir, require_disk};
 use crate::fault::{FaultAction, FaultContext, Guard, InjectError, ScriptFailure, Scripts, Target};
 use joinder_cluster::node::path;
+use joinder_model::event::Harm;
 use joinder_model::workflow::Selector;
 use joinder_system::string_enum;
 
@@ -88,6 +89,10 @@ impl FaultAction for DiskFull {
         // The search of etcd's log for "no space left" must skip older lines, which may be from an earlier fault.
         let injected_at = Timestamp::now().to_string();
         let nodes = context.select_nodes(&self.nodes).await?;
+        if self.disk() == Disk::Etcd {
+            // etcd panics if it cannot write its log.
+            context.intend(&nodes, &[Harm::Lag, Harm::Crash]);
+        }
         let folder = match self.disk() {
             Disk::Etcd => etcd_data_dir(context).await?,
             Disk::Kubernetes => path::KUBERNETES_DIR.to_owned(),

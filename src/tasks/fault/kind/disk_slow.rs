@@ -7,13 +7,13 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 
 use crate::fault::disk::{etcd_data_dir, not_applicable_if_refused, require_disk};
-use crate::fault::fault_context::node_names;
 use crate::fault::scripts::run_proof;
 use crate::fault::{
-    FaultAction, FaultContext, Guard, InjectError, NodeErrors, Outage, Target, heal_after_failure,
+    FaultAction, FaultContext, Guard, InjectError, NodeErrors, Target, heal_after_failure,
     join_proofs, join_results,
 };
 use joinder_cluster::node::{Node, path};
+use joinder_model::event::Harm;
 use joinder_model::workflow::{Selector, Size};
 
 /// The lowest limit that the kernel accepts, in bytes per second. One block takes half an hour.
@@ -67,12 +67,15 @@ impl FaultAction for DiskSlow {
         let data_dir = etcd_data_dir(context).await?;
         let disk = require_disk_on_each(&nodes, &data_dir).await?;
 
+        context.intend(&nodes, &[Harm::Lag]);
+        if self.stalls() {
+            context.intend(&nodes, &Harm::OF_STOP);
+        }
         let guard = LimitedDisks {
             nodes,
             disk,
             // A rate of 0 asks for a stalled disk, but the kernel accepts no limit below `STALLED_RATE`.
             rate: self.rate.bytes().max(STALLED_RATE),
-            is_stalled: self.stalls(),
         };
         for node in &guard.nodes {
             if let Err(error) = node.limit_disk(&guard.disk, guard.rate).await {
@@ -105,21 +108,10 @@ struct LimitedDisks {
     /// Its mount point, which is the same in all nodes.
     disk: String,
     rate: u64,
-    is_stalled: bool,
 }
 
 #[async_trait]
 impl Guard for LimitedDisks {
-    fn outage(&self) -> Outage {
-        if !self.is_stalled {
-            return Outage::default();
-        }
-        Outage {
-            nodes: node_names(&self.nodes),
-            lasts_until_healed: true,
-        }
-    }
-
     async fn proof(&self) -> Option<String> {
         let rate = self.rate.to_string();
         let command = [path::LIMIT_DISK_SCRIPT, "prove", &self.disk, &rate];

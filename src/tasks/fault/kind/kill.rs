@@ -8,10 +8,9 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 use tokio_util::sync::CancellationToken;
 
-use crate::fault::fault_context::node_names;
 use crate::fault::processes::ProcessList;
 use crate::fault::{
-    Component, FaultAction, FaultContext, Guard, InjectError, NodeErrors, Outage, Signal,
+    Component, FaultAction, FaultContext, Guard, InjectError, NodeErrors, Signal,
     SignalledProcesses, Target, heal_after_failure, join_results,
 };
 use joinder_cluster::node::{Node, NodeError};
@@ -73,6 +72,7 @@ impl FaultAction for Kill {
 
     async fn inject(&self, context: &FaultContext) -> Result<Box<dyn Guard>, InjectError> {
         let nodes = context.select_nodes_of(self.component, &self.nodes).await?;
+        context.intend(&nodes, self.component.harm_of_stop());
         if self.component == Component::Node {
             return kill_nodes(nodes, context).await;
         }
@@ -133,13 +133,6 @@ impl KilledNodes {
 
 #[async_trait]
 impl Guard for KilledNodes {
-    fn outage(&self) -> Outage {
-        Outage {
-            nodes: node_names(&self.nodes),
-            lasts_until_healed: true,
-        }
-    }
-
     async fn proof(&self) -> Option<String> {
         Some(self.exit_reports.join(", "))
     }

@@ -7,6 +7,7 @@ use serde::Deserialize;
 use crate::fault::{
     CheckContext, FaultAction, FaultContext, Guard, InjectError, ScriptFailure, Scripts, Target,
 };
+use joinder_model::event::Harm;
 use joinder_model::workflow::{Findings, Selector};
 use joinder_system::string_enum;
 
@@ -115,6 +116,9 @@ impl FaultAction for Manifest {
     /// Runs the script that changes the manifest on each selected node.
     async fn inject(&self, context: &FaultContext) -> Result<Box<dyn Guard>, InjectError> {
         let nodes = context.select_nodes(&self.nodes).await?;
+        if self.pod == StaticPod::Etcd {
+            context.intend(&nodes, &[Harm::Lag, Harm::Crash]);
+        }
         let backup_name = context.unique_safe_name();
         // Either the image or the flag is empty, and the script changes the other.
         let args = vec![

@@ -10,15 +10,16 @@ use futures_util::future::join_all;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
-use crate::fault::fault_context::{hosts_of, node_names};
+use crate::fault::fault_context::hosts_of;
 use crate::fault::partition_rules::{PartitionRules, join_with_commas};
 use crate::fault::{
-    CheckContext, FaultAction, FaultContext, Guard, InjectError, NodeErrors, NotApplicable, Outage,
-    Target, heal_after_failure, join_proofs, join_results,
+    CheckContext, FaultAction, FaultContext, Guard, InjectError, NodeErrors, NotApplicable, Target,
+    heal_after_failure, join_proofs, join_results,
 };
 use joinder_cluster::agent_client::AgentError;
 use joinder_cluster::node::{Node, PacketFilter, path};
 use joinder_cluster::{ClusterNetwork, Host};
+use joinder_model::event::Harm;
 use joinder_model::text::style::surround_nonempty;
 use joinder_model::workflow::{Findings, Selector};
 
@@ -88,13 +89,7 @@ impl FaultAction for Partition {
     async fn inject(&self, context: &FaultContext) -> Result<Box<dyn Guard>, InjectError> {
         let sources = context.select_nodes(&self.from).await?;
         let destinations = context.select_nodes(&self.to).await?;
-        // The outage lists the etcd members that count as down on purpose. If members cannot reach each other, those
-        // are the smaller side, because only the larger one can keep a quorum.
-        let outage = if self.blocks_etcd_peers() {
-            outage_of_smaller_side(&sources, &destinations)
-        } else {
-            Outage::default()
-        };
+        self.intend_harm(&sources, &destinations, context);
 
         let cluster = &context.shared.cluster;
         let sides = Sides {
@@ -117,7 +112,6 @@ impl FaultAction for Partition {
         let guard = FilteredNodes {
             filter_name: context.unique_safe_name(),
             nodes,
-            outage,
         };
         match guard.add_filters(filters, context).await {
             Ok(()) => Ok(Box::new(guard)),
@@ -133,6 +127,19 @@ struct Sides {
 }
 
 impl Partition {
+    fn intend_harm(&self, from: &[Arc<Node>], to: &[Arc<Node>], context: &FaultContext) {
+        context.intend(from, &[Harm::Disruption]);
+        context.intend(to, &[Harm::Disruption]);
+        if self.to.has_load_balancer() {
+            context.intend(from, &[Harm::ApiOutage]);
+        }
+        // Only the larger side can keep a quorum. Of two equal sides, the first is meant to be down.
+        if self.blocks_etcd_peers() {
+            let smaller_side = if from.len() <= to.len() { from } else { to };
+            context.intend(smaller_side, &[Harm::Outage]);
+        }
+    }
+
     fn blocks_etcd_peers(&self) -> bool {
         let blocks_all_ports = self.ports.is_empty();
         blocks_all_ports
@@ -181,7 +188,6 @@ impl Partition {
 struct FilteredNodes {
     filter_name: String,
     nodes: Vec<Arc<Node>>,
-    outage: Outage,
 }
 
 impl FilteredNodes {
@@ -219,10 +225,6 @@ impl FilteredNodes {
 
 #[async_trait]
 impl Guard for FilteredNodes {
-    fn outage(&self) -> Outage {
-        self.outage.clone()
-    }
-
     async fn proof(&self) -> Option<String> {
         join_proofs(self.nodes.iter().map(|node| self.prove_on(node))).await
     }
@@ -231,20 +233,6 @@ impl Guard for FilteredNodes {
         let nodes = self.nodes.iter();
         join_results(nodes.map(|node| node.remove_packet_filter(&self.filter_name))).await?;
         Ok(())
-    }
-}
-
-/// Returns which etcd members count as down during a partition between these two sides: those on the smaller one, because the larger one
-/// keeps any quorum. Of two equal sides, the first counts.
-fn outage_of_smaller_side(first: &[Arc<Node>], second: &[Arc<Node>]) -> Outage {
-    let smaller_side = if first.len() <= second.len() {
-        first
-    } else {
-        second
-    };
-    Outage {
-        nodes: node_names(smaller_side),
-        lasts_until_healed: true,
     }
 }
 

@@ -8,14 +8,14 @@ use futures_util::future::join_all;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
-use crate::fault::fault_context::node_names;
 use crate::fault::processes::ProcessList;
 use crate::fault::{
-    CheckContext, Component, FaultAction, FaultContext, Guard, InjectError, NodeErrors, Outage,
-    Signal, SignalledProcesses, StepDriver, Target, Until, heal_after_failure, join_results,
+    CheckContext, Component, FaultAction, FaultContext, Guard, InjectError, NodeErrors, Signal,
+    SignalledProcesses, StepDriver, Target, Until, heal_after_failure, join_results,
 };
 use joinder_cluster::LoadBalancer;
 use joinder_cluster::node::{ContainerProblem, Node};
+use joinder_model::event::Harm;
 use joinder_model::workflow::{Findings, Selector};
 
 const PAUSE: Signal = Signal {
@@ -118,6 +118,7 @@ impl FaultAction for Pause {
     /// are resumed.
     async fn inject(&self, context: &FaultContext) -> Result<Box<dyn Guard>, InjectError> {
         let nodes = context.select_nodes_of(self.component, &self.nodes).await?;
+        context.intend(&nodes, self.component.harm_of_stop());
         if self.component != Component::Node {
             let guard = SignalledProcesses::send(PAUSE, self.component, &nodes).await?;
             return Ok(Box::new(guard));
@@ -129,6 +130,9 @@ impl FaultAction for Pause {
             .load_balancer
             .clone()
             .filter(|_| self.nodes.has_load_balancer());
+        if load_balancer.is_some() {
+            context.intend(&context.shared.cluster.nodes, &[Harm::ApiOutage]);
+        }
         let guard = PausedNodes {
             nodes,
             load_balancer,
@@ -155,13 +159,6 @@ impl PausedNodes {
 
 #[async_trait]
 impl Guard for PausedNodes {
-    fn outage(&self) -> Outage {
-        Outage {
-            nodes: node_names(&self.nodes),
-            lasts_until_healed: true,
-        }
-    }
-
     /// Returns `None` unless the engine reports every one of the containers as paused.
     async fn proof(&self) -> Option<String> {
         let requests = self.nodes.iter().map(|node| prove_paused(node));

@@ -11,7 +11,7 @@ use super::kill::kill_nodes;
 use crate::fault::disk::{etcd_data_dir, require_disk};
 use crate::fault::fault_context::node_names;
 use crate::fault::{
-    Component, FaultAction, FaultContext, Guard, InjectError, NodeErrors, Outage, Target,
+    Component, FaultAction, FaultContext, Guard, InjectError, NodeErrors, Target,
     heal_after_failure, join_results,
 };
 use joinder_cluster::node::{Node, Role};
@@ -81,6 +81,7 @@ impl FaultAction for PowerOff {
             .map(|node| require_disk(node, &data_dir));
         try_join_all(disk_checks).await?;
 
+        context.intend(&nodes, Component::Node.harm_of_stop());
         // Discarding stops the nodes' processes, so the nodes must be killed even if it fails.
         let discards = control_planes
             .iter()
@@ -105,10 +106,6 @@ struct NodesWithoutPower {
 
 #[async_trait]
 impl Guard for NodesWithoutPower {
-    fn outage(&self) -> Outage {
-        self.killed.outage()
-    }
-
     /// Describes the evidence that the power was cut: the containers have exited, and some nodes have lost their
     /// unsynced writes. Returns `None` if the exits cannot be shown.
     async fn proof(&self) -> Option<String> {

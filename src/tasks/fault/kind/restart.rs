@@ -6,10 +6,9 @@ use async_trait::async_trait;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
-use crate::fault::fault_context::node_names;
 use crate::fault::processes::ProcessList;
 use crate::fault::{
-    CheckContext, Component, FaultAction, FaultContext, Guard, InjectError, Outage, Signal,
+    CheckContext, Component, FaultAction, FaultContext, Guard, InjectError, Signal,
     SignalledProcesses, Target, join_results,
 };
 use joinder_cluster::node::{Node, NodeError};
@@ -86,14 +85,12 @@ impl FaultAction for Restart {
     /// Restarts the process, or the whole node, on each selected node.
     async fn inject(&self, context: &FaultContext) -> Result<Box<dyn Guard>, InjectError> {
         let nodes = context.select_nodes_of(self.component, &self.nodes).await?;
+        context.intend(&nodes, self.component.harm_of_stop());
         if self.component == Component::Node {
             context.shared.mark_stopped_by_fault(&nodes);
             let reports =
                 join_results(nodes.iter().map(|node| restart_node(node, context))).await?;
-            Ok(Box::new(RestartedNodes {
-                names: node_names(&nodes),
-                reports,
-            }))
+            Ok(Box::new(RestartedNodes { reports }))
         } else {
             // systemd or the kubelet starts the process again.
             let terminated = SignalledProcesses::send(TERMINATE, self.component, &nodes).await?;
@@ -110,19 +107,11 @@ async fn restart_node(node: &Node, context: &FaultContext) -> Result<String, Nod
 }
 
 struct RestartedNodes {
-    names: Vec<String>,
     reports: Vec<String>,
 }
 
 #[async_trait]
 impl Guard for RestartedNodes {
-    fn outage(&self) -> Outage {
-        Outage {
-            nodes: self.names.clone(),
-            lasts_until_healed: false,
-        }
-    }
-
     async fn proof(&self) -> Option<String> {
         Some(self.reports.join(", "))
     }

@@ -12,6 +12,7 @@ use crate::fault::{
     CheckContext, FaultAction, FaultContext, Guard, InjectError, Target, TrafficControl,
 };
 use joinder_agent::traffic::{Impairment, Shape};
+use joinder_model::event::Harm;
 use joinder_model::workflow::{DurationSpec, Findings, Selector, SelectorTerm, Size};
 
 /// Delays or drops the packets between two sets of nodes, as between two sites.
@@ -144,6 +145,8 @@ impl FaultAction for SlowNetwork {
     async fn inject(&self, context: &FaultContext) -> Result<Box<dyn Guard>, InjectError> {
         let near = context.select_nodes(&self.from).await?;
         let far = context.select_nodes(&self.to).await?;
+        context.intend(&near, &[Harm::Disruption]);
+        context.intend(&far, &[Harm::Disruption]);
 
         let mut guard = ShapedNodes::new(Shape::Impaired(self.impairment()));
         for node in &context.shared.cluster.nodes {

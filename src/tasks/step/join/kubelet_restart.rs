@@ -63,5 +63,5 @@ fn has_registered_since(node: &Node, since: Stamp, events: &Bus) -> bool {
 }
 
 fn is_fault_active(events: &Bus) -> bool {
-    events.read_state(|state| state.cluster.was_interrupted_since(Stamp::now()))
+    events.read_state(|state| state.cluster.is_silence_intended_since(Stamp::now()))
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
-use super::add::AddMember;
+use super::add::{AddMember, MemberKind};
 use super::change::{ChangeMember, UpdateMember};
 use super::move_leader::MoveLeader;
 use super::put::PutEntries;
@@ -16,7 +16,7 @@ use crate::step::{
     CaseContext, ImageNeed, PlannedCluster, Prerequisite, Result, RunStep, StepError, TaskContext,
 };
 use joinder_cluster::Topology;
-use joinder_model::workflow::{DurationSpec, Findings, KeyPath};
+use joinder_model::workflow::{DurationSpec, Findings, KeyPath, Selector};
 
 /// Changes etcd's members, as `etcdctl member` does. `start` and `stop` are for a cluster with only etcd.
 ///
@@ -75,8 +75,12 @@ impl Member {
         matches!(self.change, Change::MoveLeader(_))
     }
 
-    pub fn adds_member(&self) -> bool {
-        matches!(self.change, Change::Add(_))
+    /// The node that it adds as a voter, without starting it.
+    pub(crate) fn added_voter(&self) -> Option<&Selector> {
+        match &self.change {
+            Change::Add(add) if add.kind == MemberKind::Voter => Some(&add.node),
+            _ => None,
+        }
     }
 
     /// The etcd version whose image it needs.

@@ -17,7 +17,7 @@ use joinder_cluster::node::{Node, path};
 use joinder_cluster::{
     Cluster, InitialClusterState, Topology, member_status, peer_url, select_one_node,
 };
-use joinder_model::event::{Member, NodeChange, Operation};
+use joinder_model::event::{Member, Operation};
 use joinder_model::workflow::{DurationSpec, Selector};
 use joinder_system::clock::{Stamp, human_duration};
 use joinder_system::stop::Stop;
@@ -206,7 +206,7 @@ async fn spawn_etcd(context: &CaseContext, cluster: &Cluster, node: &Node) -> Re
         .await
         .map_err(|error| StepError::during(action, error))?;
 
-    context.publish_node_change(node, NodeChange::EtcdStarted);
+    context.release_etcd(node);
     Ok(())
 }
 

@@ -9,9 +9,7 @@ use crate::step::{CaseContext, Result, StepError};
 use joinder_agent::Call;
 use joinder_cluster::node::Node;
 use joinder_cluster::select_one_node;
-use joinder_model::event::NodeChange;
 use joinder_model::workflow::Selector;
-use joinder_system::clock::Stamp;
 use joinder_system::string_enum;
 
 /// etcd transfers its leadership before it ends; the agent waits for 20 s.
@@ -46,12 +44,9 @@ impl StopMember {
         let cluster = context.cluster()?;
         let node = select_one_node(&cluster, &self.node).await?;
 
-        // The outage is announced beforehand, so that the invariants do not blame etcd for it.
-        let began = Stamp::now();
-        context.publish_node_change(&node, NodeChange::EtcdStopped { began });
+        context.intend_etcd_outage(&node);
         if let Err(error) = stop_etcd(&node, self.how).await {
-            // Withdraw the announcement.
-            context.publish_node_change(&node, NodeChange::EtcdStarted);
+            context.release_etcd(&node);
             return Err(error);
         }
 

@@ -299,6 +299,11 @@ impl CallHandler {
             }
             was_registered = is_registered;
 
+            let end = self.nodes.lock().etcd_ends.remove(&self.node);
+            if let Some(end) = end {
+                self.send_notice(Notice::EtcdEnded { end });
+            }
+
             // the real agent also checks these more often than it measures
             tokio::select! {
                 () = self.stop.cancelled() => return CallResult::Done,

@@ -5,6 +5,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use joinder_agent::{Call, CallFault, Probe, Reply};
+use joinder_model::event::ProcessEnd;
 use joinder_system::clock::Stamp;
 use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
@@ -53,6 +54,8 @@ pub(super) struct NodesState {
     pub(super) leaderless: bool,
     /// Members with an alarm, by node.
     pub(super) nodes_with_alarm: Vec<String>,
+    /// By node, until its sampler has reported it.
+    pub(super) etcd_ends: BTreeMap<String, ProcessEnd>,
     /// The hash of each member's data where it is not the others', by node.
     pub(super) corrupt_data_hashes: BTreeMap<String, u32>,
     /// By node.

@@ -112,8 +112,9 @@ impl CallHandler {
         }
     }
 
-    /// Prints the output that a test has set for this program. Five names are special: `missing` cannot be started, `forget PREFIX`
-    /// deletes keys from etcd, `endless` runs until it is cancelled, `lose-quorum` does that, and `fill-up` raises etcd's NOSPACE alarm.
+    /// Prints the output that a test has set for this program. Six names are special: `missing` cannot be started, `forget PREFIX`
+    /// deletes keys from etcd, `endless` runs until it is cancelled, `lose-quorum` does that, `fill-up` raises etcd's NOSPACE alarm, and
+    /// `end-etcd JSON` reports that etcd has ended so.
     async fn run_program(&self, argv: &[String]) -> CallResult {
         let program = NodeItem::new(&self.node, &argv[0]);
         let output = self
@@ -141,6 +142,11 @@ impl CallHandler {
             }
             "lose-quorum" => self.with_cluster(|cluster| cluster.has_lost_quorum = true),
             "fill-up" => self.nodes.lock().nodes_with_alarm.push(self.node.clone()),
+            "end-etcd" => {
+                let end = serde_json::from_str(&argv[1]).expect("an end");
+                let ends = &mut self.nodes.lock().etcd_ends;
+                ends.insert(self.node.clone(), end);
+            }
             _ => {}
         }
 

@@ -10,7 +10,7 @@ use flate2::read::GzDecoder;
 use serde_json::json;
 
 use super::Replay;
-use crate::runner::case_facts::TaskFacts;
+use crate::runner::judge::case_facts::TaskFacts;
 use joinder_model::event::{Event, EventRecord, MemberMilestone, NodeChange, Verdict};
 use joinder_system::clock::Stamp;
 use joinder_system::time_range::TimeRange;
@@ -150,11 +150,17 @@ impl Record {
             replay.apply(record);
         }
 
-        let facts = replay.case.expect("a case").facts;
-        let of_tasks = facts.tasks.iter().flat_map(TaskFacts::judgements);
-        let of_invariants = facts.invariant_verdicts.iter();
+        let case = replay.case.expect("a case");
+        let at_end = case.judge.decide_case(&replay.state.cluster).case_verdicts;
+        let of_tasks = case
+            .judge
+            .facts
+            .tasks
+            .iter()
+            .flat_map(TaskFacts::judgements);
         of_tasks
-            .chain(of_invariants.map(|verdict| &verdict.judgement))
+            .chain(&case.replayed_verdicts)
+            .chain(&at_end)
             .map(|judgement| (judgement.name.to_string(), judgement.verdict))
             .collect()
     }

@@ -1,62 +1,55 @@
-//! Everything that the result of a case depends on. A live run collects it as it goes, and a replay from the events.
-
-use std::collections::BTreeSet;
+//! Everything that the result of a case depends on, as the judge has taken it from the events.
 
 use joinder_model::event::{
-    CheckId, Damage, ExpectationKey, Judgement, MissingFile, Outcome, StepFailure, Verdict,
+    CasePlan, CheckId, ExpectationKey, Incident, IntentSource, Judgement, MissingFile, Outcome,
+    StepFailure, Verdict,
 };
 use joinder_model::state::ClusterState;
 use joinder_system::clock::Stamp;
-use joinder_system::stop::Stop;
 use joinder_tasks::expect::{Assessment, Build, Builds};
 use joinder_tasks::invariant::InvariantVerdict;
+use joinder_tasks::plan::{Plan, Task};
+use joinder_tasks::step::CaseContext;
 
 /// What has happened in a case so far.
 #[derive(Clone, Debug, Default)]
-pub(super) struct CaseFacts {
+pub(in crate::runner) struct CaseFacts {
     /// The tasks that ran, in the order of their ends. Those of a group come before the group.
     pub(super) tasks: Vec<TaskFacts>,
+    /// The time and the index of each.
+    pub(super) task_starts: Vec<(Stamp, usize)>,
     pub(super) unhealed_faults: Vec<UnhealedFault>,
-    /// The invariants that were reported as violated while the tasks ran, in order.
-    pub(super) violations_during_tasks: Vec<InvariantVerdict>,
-    /// The verdicts on invariants that have waited for the end of the case.
-    pub(super) invariant_verdicts: Vec<InvariantVerdict>,
-    /// The damage that etcd's members have at the end of the case, whether it is expected or not.
-    pub(super) member_damage: Vec<Damage>,
-    /// When the whole cluster was reset or deleted node by node.
-    pub(super) time_of_teardown: Option<Stamp>,
-    /// The nodes whose last `kubeadm join` has exited, and was not killed.
-    pub(super) nodes_with_ended_join: BTreeSet<String>,
-    /// How many tasks had ended when a signal was noticed.
-    pub(super) tasks_before_signal: Option<usize>,
+    /// The violations of invariants so far, in order.
+    pub(super) findings: Vec<Finding>,
+    /// The invariant whose violation has ended the tasks.
+    pub(in crate::runner) fatal_violation: Option<String>,
+    pub(super) has_seen_signal: bool,
     /// The files for lack of which the cluster went without settings of the user's configuration.
     pub(super) missing_files: Vec<MissingFile>,
-    /// Whether something could not be removed.
+    /// Whether the last clean-up has left something.
     pub(super) has_leftovers: bool,
 }
 
 impl CaseFacts {
-    pub(super) fn record_final_state(&mut self, state: &ClusterState) {
-        self.member_damage = state.find_member_damage();
-        self.time_of_teardown = state.time_of_teardown();
-
-        for (name, node) in &state.nodes {
-            let last_join = node.kubeadm_runs.iter().rfind(|run| run.command == "join");
-            if last_join.is_some_and(|run| run.exit_code.is_some()) {
-                self.nodes_with_ended_join.insert(name.clone());
-            }
-        }
+    /// The top-level task that began last before this time.
+    pub(super) fn find_task_at<'a>(&self, time: Stamp, plan: &'a Plan) -> Option<&'a Task> {
+        let mut starts = self.task_starts.iter().rev();
+        starts.find_map(|(began, index)| {
+            let task = plan.tasks.iter().find(|task| task.index == *index);
+            task.filter(|_| *began <= time)
+        })
     }
 
-    /// If a signal such as Ctrl-C has requested a stop, records how many tasks have ended by now.
-    /// Only the first such count is kept.
-    pub(super) fn record_signal_if_any(&mut self, stop: &Stop) {
-        if stop.soft.is_cancelled() {
-            self.tasks_before_signal.get_or_insert(self.tasks.len());
-        }
+    pub(in crate::runner) fn has_step_failed(&self, task_index: usize) -> bool {
+        let mut tasks = self.tasks.iter();
+        tasks.any(|task| task.index == task_index && task.step.has_failed())
     }
 
-    pub(super) fn has_met_expectation(&self, task_index: usize, key: ExpectationKey) -> bool {
+    pub(in crate::runner) fn has_met_expectation(
+        &self,
+        task_index: usize,
+        key: ExpectationKey,
+    ) -> bool {
         self.tasks
             .iter()
             .filter(|task| task.index == task_index)
@@ -66,16 +59,41 @@ impl CaseFacts {
             })
     }
 
-    pub(super) fn has_proof_of_fault(&self, fault_id: &str) -> bool {
+    pub(in crate::runner) fn has_proof_of_fault(&self, fault_id: &str) -> bool {
         self.tasks
             .iter()
             .flat_map(|task| &task.fault_verdicts)
             .filter(|judgement| judgement.verdict == Verdict::Pass)
             .any(|judgement| matches!(&judgement.name, CheckId::Fault { id } if id == fault_id))
     }
+}
 
-    pub(super) fn has_seen_signal(&self) -> bool {
-        self.tasks_before_signal.is_some()
+/// A verdict on an invariant or on damage.
+#[derive(Clone, Debug)]
+pub(super) struct Finding {
+    pub(super) verdict: InvariantVerdict,
+    /// Who intended its harm when it was found.
+    pub(super) intended_by: Option<IntentSource>,
+    /// A signal may have caused it, so it fails no case.
+    pub(super) is_after_signal: bool,
+    /// Otherwise it waits for the end of the case.
+    pub(super) is_published: bool,
+}
+
+impl Finding {
+    pub(super) fn new(verdict: InvariantVerdict, facts: &CaseFacts, state: &ClusterState) -> Self {
+        let incident = verdict.incident.as_ref();
+        Self {
+            intended_by: incident.and_then(|it| state.intents.find_cover(it).cloned()),
+            verdict,
+            is_after_signal: facts.has_seen_signal,
+            is_published: false,
+        }
+    }
+
+    pub(super) fn undeclared_harm(&self) -> Option<&Incident> {
+        let incident = self.verdict.incident.as_ref();
+        incident.filter(|_| self.intended_by.is_none())
     }
 }
 
@@ -92,6 +110,7 @@ pub(super) struct UnhealedFault {
 pub(super) struct TaskFacts {
     pub(super) index: usize,
     pub(super) began: Stamp,
+    pub(super) began_after_signal: bool,
     pub(super) step: StepResult,
     /// The builds of kubeadm and etcd that ran when the step ended.
     pub(super) running_versions: Builds,
@@ -115,12 +134,12 @@ impl TaskFacts {
 }
 
 #[derive(Clone, Debug)]
-pub(super) struct StepResult {
-    pub(super) outcome: Outcome,
+pub(in crate::runner) struct StepResult {
+    pub(in crate::runner) outcome: Outcome,
     /// The single failures behind the outcome, such as one for each node that failed to join.
-    pub(super) failures: Vec<StepFailure>,
+    pub(in crate::runner) failures: Vec<StepFailure>,
     /// How many nodes failed to join, if that is the only reason why the step failed.
-    pub(super) failed_joins: Option<usize>,
+    pub(in crate::runner) failed_joins: Option<usize>,
 }
 
 impl StepResult {
@@ -151,12 +170,30 @@ impl From<Outcome> for StepResult {
 
 /// Which programs in the nodes are the user's own builds, and not those of a release.
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) struct CustomPrograms {
-    pub(super) kubeadm: bool,
-    pub(super) etcd: bool,
+pub(in crate::runner) struct CustomPrograms {
+    kubeadm: bool,
+    etcd: bool,
 }
 
 impl CustomPrograms {
+    pub(in crate::runner) fn of_case(context: &CaseContext) -> Self {
+        let is_custom_image = context.images.is_custom_build;
+        Self {
+            kubeadm: is_custom_image || context.overrides.kubeadm.is_some(),
+            etcd: is_custom_image || context.overrides.etcd.is_some(),
+        }
+    }
+
+    pub(super) fn of_record(recorded: &CasePlan) -> Self {
+        let is_custom = |program: &str| {
+            recorded.has_custom_image || recorded.replaced_programs.contains(&program.to_owned())
+        };
+        Self {
+            kubeadm: is_custom("kubeadm"),
+            etcd: is_custom("etcd"),
+        }
+    }
+
     /// Identifies the builds of kubeadm and etcd in nodes that report these versions. Known bugs
     /// are matched against the result.
     pub(super) fn builds(self, kubernetes: Option<&str>, etcd: Option<&str>) -> Builds {

@@ -1,0 +1,34 @@
+//! Follows all supervisors at once.
+
+use std::time::Duration;
+
+use tokio::time::sleep;
+
+use super::{Exit, container, own_child, service};
+use crate::protocol::Responder;
+use joinder_model::event::Notice;
+
+/// The runtime may be missing until an installer has set it up, and may be restarted.
+const RECONNECT_DELAY: Duration = Duration::from_millis(500);
+
+/// Never returns.
+pub(crate) async fn follow_etcd_exits(responder: &Responder) {
+    let report = |exit: Exit| {
+        let notice = Notice::EtcdEnded {
+            end: exit.classify(),
+        };
+        responder.send_notice(exit.time, notice);
+    };
+    let follow_containers = async {
+        loop {
+            // Without a runtime there is no container. A restart that is missed makes the verdict inconclusive.
+            let _ = container::follow(&report).await;
+            sleep(RECONNECT_DELAY).await;
+        }
+    };
+    tokio::join!(
+        follow_containers,
+        service::follow(&report),
+        own_child::follow(&report)
+    );
+}

@@ -1,0 +1,226 @@
+//! Folds the events of a case into the facts by which it is decided. It reads nothing else.
+
+use std::collections::BTreeMap;
+
+use super::case_facts::{CaseFacts, CustomPrograms, Finding, UnhealedFault};
+use super::decided_task::{TaskDecision, decide_task};
+use super::decision::{Decision, decide_case};
+use super::ruling::{add_advice, may_be_known_bug};
+use super::running_task::RunningTask;
+use joinder_model::event::{
+    CheckId, Event, EventRecord, Evidence, Harm, INVARIANTS_TASK, INVARIANTS_TASK_INDEX, Judgement,
+    Outcome, Verdict,
+};
+use joinder_model::state::ClusterState;
+use joinder_tasks::invariant::{InvariantChecker, InvariantVerdict};
+use joinder_tasks::plan::{Plan, Task};
+
+pub(super) struct Judge {
+    pub(super) plan: Plan,
+    programs: CustomPrograms,
+    checker: InvariantChecker,
+    /// By index.
+    pub(super) running_tasks: BTreeMap<usize, RunningTask>,
+    pub(super) facts: CaseFacts,
+}
+
+impl Judge {
+    pub(super) fn new(plan: Plan, programs: CustomPrograms) -> Self {
+        Self {
+            checker: InvariantChecker::new(&plan.invariants, plan.case_setup()),
+            plan,
+            programs,
+            running_tasks: BTreeMap::new(),
+            facts: CaseFacts::default(),
+        }
+    }
+
+    /// Takes the next event, which `state` must already include. Returns the events that follow from it: what tasks intend, and
+    /// violations of invariants.
+    pub(super) fn apply(&mut self, entry: &EventRecord, state: &ClusterState) -> Vec<Event> {
+        let mut events = Vec::new();
+        for violation in self.checker.apply(entry, state) {
+            events.extend(self.record_violation(violation, state));
+        }
+
+        match &entry.event {
+            Event::TaskStarted { index, .. } => events.extend(self.start_task(*index, state)),
+            Event::NodeUp { node, .. } => {
+                for task in self.running_tasks.values() {
+                    events.extend(begin_intents(task, state, |name| name == node));
+                }
+            }
+            Event::TaskFinished { index, outcome, .. } => {
+                events.extend(self.finish_task(*index, outcome, state));
+            }
+            event => self.record_fact(event, state),
+        }
+        events
+    }
+
+    /// What a running task means for its case if it ends now.
+    pub(super) fn decide_task(&self, task: &Task, outcome: &Outcome) -> TaskDecision {
+        match self.running_tasks.get(&task.index) {
+            Some(running) => {
+                decide_task(task, &running.to_facts(outcome, self.programs), &self.plan)
+            }
+            None => TaskDecision::without_failure(outcome.clone()),
+        }
+    }
+
+    /// The result if the case ends now.
+    pub(super) fn decide_case(&self, state: &ClusterState) -> Decision {
+        let mut findings = self.facts.findings.clone();
+        for verdict in self.checker.finish(state) {
+            findings.push(Finding::new(verdict, &self.facts, state));
+        }
+        decide_case(&self.plan, &self.facts, &findings, state)
+    }
+
+    fn record_fact(&mut self, event: &Event, state: &ClusterState) {
+        match event {
+            Event::Evidence {
+                task_index,
+                evidence,
+            } => {
+                let Some(task) = self.running_tasks.get_mut(task_index) else {
+                    return;
+                };
+                task.evidence.push(evidence.clone());
+                if let Evidence::Window {
+                    only_for: None,
+                    end,
+                } = evidence
+                {
+                    task.assess(*end, &self.plan, state);
+                }
+            }
+            Event::Judged {
+                task_index,
+                judgement,
+                ..
+            } if matches!(judgement.name, CheckId::Fault { .. } | CheckId::Faults) => {
+                match self.running_tasks.get_mut(task_index) {
+                    Some(task) => task.fault_verdicts.push(judgement.clone()),
+                    None => self.facts.unhealed_faults.push(UnhealedFault {
+                        task_index: *task_index,
+                        judgement: judgement.clone(),
+                    }),
+                }
+            }
+            Event::ConfigAdapted { adaptation } => {
+                let missing_files = &adaptation.missing_files;
+                self.facts.missing_files.clone_from(missing_files);
+            }
+            Event::Cleaned { leftovers, .. } => self.facts.has_leftovers = !leftovers.is_empty(),
+            Event::StopRequested => self.facts.has_seen_signal = true,
+            _ => {}
+        }
+    }
+
+    fn start_task(&mut self, index: usize, state: &ClusterState) -> Vec<Event> {
+        let planned = self.plan.find_task(index);
+        let task = RunningTask {
+            index,
+            began: state.now,
+            began_after_signal: self.facts.has_seen_signal,
+            intents: planned.map(Task::planned_intents).unwrap_or_default(),
+            ..RunningTask::default()
+        };
+        let events = begin_intents(&task, state, |_| true);
+        self.facts.task_starts.push((state.now, index));
+        self.running_tasks.insert(index, task);
+        events
+    }
+
+    fn finish_task(&mut self, index: usize, outcome: &Outcome, state: &ClusterState) -> Vec<Event> {
+        let Some(task) = self.running_tasks.remove(&index) else {
+            return Vec::new();
+        };
+        self.facts.tasks.push(task.to_facts(outcome, self.programs));
+
+        let voters = state.voter_nodes();
+        let ends = task.intents.into_iter().map(|intent| Event::IntentEnded {
+            begins_cluster: intent.harm.contains(&Harm::SecondCluster)
+                && intent
+                    .select_nodes(state)
+                    .iter()
+                    .any(|node| voters.contains(node)),
+            source: intent.source,
+            node: None,
+        });
+        ends.collect()
+    }
+
+    /// Returns the event that reports it, unless it is intended, or a known bug may yet explain it.
+    fn record_violation(
+        &mut self,
+        violation: InvariantVerdict,
+        state: &ClusterState,
+    ) -> Option<Event> {
+        let mut finding = Finding::new(violation, &self.facts, state);
+        let verdict = &finding.verdict;
+        if finding.intended_by.is_some() {
+            self.checker.resume(verdict.invariant);
+            // The first one stands for all, which can come with each sample.
+            let mut earlier = self.facts.findings.iter();
+            if earlier.all(|other| other.verdict.invariant != verdict.invariant) {
+                self.facts.findings.push(finding);
+            }
+            return None;
+        }
+
+        let fails = verdict.judgement.verdict == Verdict::Fail;
+        finding.is_published = !(fails && may_be_known_bug(verdict, &self.plan));
+        if finding.is_published && fails && self.stops_tasks(verdict) {
+            let name = verdict.judgement.name.to_string();
+            self.facts.fatal_violation.get_or_insert(name);
+        }
+
+        self.facts.findings.push(finding.clone());
+        finding.is_published.then(|| {
+            let all = &self.facts.findings;
+            invariant_event(add_advice(&finding, all, &self.plan, &self.facts, state))
+        })
+    }
+
+    fn stops_tasks(&self, violation: &InvariantVerdict) -> bool {
+        let mut settings = self.plan.invariants.clone();
+        // A command that is stopped would not delete its cluster.
+        if self.plan.watch.is_some() {
+            settings.fail_fast.get_or_insert(false);
+        }
+
+        let is_installer_running = self
+            .plan
+            .all_tasks()
+            .any(|task| task.watches_kubeadm() && self.running_tasks.contains_key(&task.index));
+        !self.facts.has_seen_signal
+            && settings.stops_tasks_after(violation.invariant, is_installer_running)
+    }
+}
+
+/// The events for what a task intends on those of its nodes that `is_new` accepts.
+fn begin_intents(
+    task: &RunningTask,
+    state: &ClusterState,
+    is_new: impl Fn(&String) -> bool,
+) -> Vec<Event> {
+    let mut events = Vec::new();
+    for intent in &task.intents {
+        let mut nodes = intent.select_nodes(state);
+        nodes.retain(&is_new);
+        if !nodes.is_empty() {
+            events.push(intent.source.clone().begin(nodes, &intent.harm, task.began));
+        }
+    }
+    events
+}
+
+pub(super) fn invariant_event(judgement: Judgement) -> Event {
+    Event::Judged {
+        task_index: INVARIANTS_TASK_INDEX,
+        task_name: INVARIANTS_TASK.to_owned(),
+        judgement,
+    }
+}

@@ -1,0 +1,297 @@
+//! Decides whether a case has passed, from the rulings on its failed checks.
+
+use super::case_facts::{CaseFacts, Finding};
+use super::decided_task::{DecidedTask, TaskFailure, any_inconclusive, decide_task};
+use super::overload;
+use super::ruling::{CaseReview, FailedCheck, Ruling, add_advice};
+use crate::runner::conclusion::Conclusion;
+use joinder_model::event::{CheckId, Harm, Judgement, MissingFile, Outcome, Verdict};
+use joinder_model::state::ClusterState;
+use joinder_tasks::expect::TaskPass;
+use joinder_tasks::invariant::Invariant;
+use joinder_tasks::plan::{Plan, Task};
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct CaseResult {
+    /// The first task whose failure counts, a violated invariant, or a known failure that did not happen.
+    pub first_failure: Option<String>,
+    /// Was something judged inconclusive?
+    pub inconclusive: bool,
+    /// Could something not be removed?
+    pub has_leftovers: bool,
+    /// Did a signal stop it before anything had failed?
+    pub stopped: bool,
+}
+
+impl CaseResult {
+    /// Whether the case has failed, and all else that keeps it from being a plain pass.
+    pub(crate) fn conclusions(&self) -> impl Iterator<Item = Conclusion> {
+        let verdict = if self.first_failure.is_some() {
+            Conclusion::Failed
+        } else {
+            Conclusion::Passed
+        };
+        [
+            Some(verdict),
+            self.stopped.then_some(Conclusion::Unfinished),
+            self.inconclusive.then_some(Conclusion::Inconclusive),
+            self.has_leftovers.then_some(Conclusion::Leftovers),
+        ]
+        .into_iter()
+        .flatten()
+    }
+}
+
+/// The result of a case, and the verdicts that can only be given at its end.
+#[derive(Debug)]
+pub(super) struct Decision {
+    pub(super) result: CaseResult,
+    /// On invariants, damage, overload and missing files.
+    pub(super) case_verdicts: Vec<Judgement>,
+    /// On the known bugs that did not show, each with its task.
+    pub(super) absent_bugs: Vec<(Task, Judgement)>,
+    /// Whether an invariant or damage fails the case.
+    pub(super) has_harm: bool,
+}
+
+/// A case fails by the first of these: a failed task, a failed fault, a violated invariant, damage, or a task that passed although the
+/// workflow lists it as a known bug. It is only inconclusive if overload explains all of its failures.
+pub(super) fn decide_case(
+    plan: &Plan,
+    facts: &CaseFacts,
+    findings: &[Finding],
+    state: &ClusterState,
+) -> Decision {
+    let tasks = decide_tasks(plan, facts);
+    let review = CaseReview {
+        plan,
+        tasks: &tasks,
+    };
+    let mut findings = findings.to_vec();
+    findings.retain(|finding| !is_left_by_interruption(finding, plan, facts, state));
+
+    let mut failures = list_failed_checks(plan, facts, &tasks, &findings);
+    failures.retain(|check| matches!(review.rule_on(*check), Ruling::Overload | Ruling::Failed));
+    let is_overload = |check: &FailedCheck<'_>| review.rule_on(*check) == Ruling::Overload;
+    let has_only_timeouts = !failures.is_empty() && failures.iter().all(is_overload);
+    let stopped = facts.has_seen_signal && failures.iter().all(|check| is_after_signal(*check));
+
+    // Only a case that ran to its end without any failure shows that a known bug did not occur.
+    let has_ended_well =
+        failures.is_empty() && !stopped && !tasks.iter().any(DecidedTask::has_hit_known_bug);
+    let absent_bugs = if has_ended_well {
+        judge_absent_bugs(plan, &tasks)
+    } else {
+        Vec::new()
+    };
+    let first_failure = failures
+        .iter()
+        .find_map(|check| name_failure(*check, plan))
+        .filter(|_| !has_only_timeouts)
+        .or_else(|| name_unexpected_pass(&absent_bugs));
+
+    let mut case_verdicts = conclude_findings(&findings, &review, facts, state);
+    if has_only_timeouts {
+        case_verdicts.push(overload::inconclusive_verdict(state));
+    }
+    if first_failure.is_none() && !stopped {
+        case_verdicts.extend(facts.missing_files.iter().map(judge_missing_file));
+    }
+
+    let faults = facts.unhealed_faults.iter().map(|fault| &fault.judgement);
+    let result = CaseResult {
+        first_failure,
+        inconclusive: tasks.iter().any(|task| task.decision.inconclusive)
+            || any_inconclusive(faults.chain(&case_verdicts)),
+        has_leftovers: facts.has_leftovers,
+        stopped,
+    };
+    Decision {
+        result,
+        case_verdicts,
+        absent_bugs,
+        has_harm: failures
+            .iter()
+            .any(|check| matches!(check, FailedCheck::Cluster(_))),
+    }
+}
+
+fn decide_tasks<'a>(plan: &'a Plan, case: &'a CaseFacts) -> Vec<DecidedTask<'a>> {
+    let decided = case.tasks.iter().filter_map(|facts| {
+        let planned = plan.find_task(facts.index)?;
+        Some(DecidedTask {
+            planned,
+            facts,
+            decision: decide_task(planned, facts, plan),
+        })
+    });
+    decided.collect()
+}
+
+fn list_failed_checks<'a>(
+    plan: &'a Plan,
+    facts: &CaseFacts,
+    tasks: &'a [DecidedTask<'a>],
+    findings: &'a [Finding],
+) -> Vec<FailedCheck<'a>> {
+    // A task of a group only counts if the group fails for it.
+    let has_failed = |task: &&DecidedTask<'_>| task.decision.failure != TaskFailure::None;
+    let counts = |task: &&DecidedTask<'_>| {
+        let mut failed = tasks.iter().filter(has_failed);
+        failed.any(|outer| {
+            let mut parts = outer.planned.with_group_tasks();
+            outer.is_top_level(plan) && parts.any(|part| part.index == task.planned.index)
+        })
+    };
+    let failed_tasks = tasks.iter().filter(has_failed).filter(counts);
+
+    let failed_faults = facts
+        .unhealed_faults
+        .iter()
+        .filter(|fault| fault.judgement.verdict == Verdict::Fail)
+        .filter_map(|fault| plan.find_task(fault.task_index));
+
+    // Objects that the clean-up leaves behind have their own exit code.
+    let violations = findings.iter().filter(|finding| {
+        finding.verdict.judgement.verdict == Verdict::Fail
+            && finding.verdict.invariant != Invariant::NothingLeft
+            && !finding.is_after_signal
+    });
+
+    failed_tasks
+        .map(FailedCheck::Task)
+        .chain(failed_faults.map(FailedCheck::Fault))
+        .chain(violations.map(FailedCheck::Cluster))
+        .collect()
+}
+
+fn is_after_signal(check: FailedCheck<'_>) -> bool {
+    matches!(check, FailedCheck::Task(task) if task.facts.began_after_signal)
+}
+
+/// `None` for a task of a group, which its group stands for.
+fn name_failure(check: FailedCheck<'_>, plan: &Plan) -> Option<String> {
+    match check {
+        FailedCheck::Task(task) => task.is_top_level(plan).then(|| task.planned.name.clone()),
+        FailedCheck::Fault(task) => Some(task.name.clone()),
+        FailedCheck::Cluster(finding) => Some(finding.verdict.judgement.name.to_string()),
+    }
+}
+
+/// Whether it is damage to a member that its task might still have started or removed, had joinder not stopped that half-way.
+fn is_left_by_interruption(
+    finding: &Finding,
+    plan: &Plan,
+    facts: &CaseFacts,
+    state: &ClusterState,
+) -> bool {
+    let verdict = &finding.verdict;
+    let (Some(damage), Some(incident)) = (verdict.judgement.damage(), &verdict.incident) else {
+        return false;
+    };
+    let was_stopped = facts
+        .find_task_at(incident.time.start, plan)
+        .is_some_and(|task| {
+            let mut ended = facts.tasks.iter();
+            ended.any(|ended| ended.index == task.index && ended.step.outcome == Outcome::Stopped)
+        });
+    let has_join_exited = incident.nodes.iter().any(|node| {
+        let mut runs = state
+            .nodes
+            .get(node)
+            .into_iter()
+            .flat_map(|node| &node.kubeadm_runs);
+        let last_join = runs.rfind(|run| run.command == "join");
+        last_join.is_some_and(|run| run.exit_code.is_some())
+    });
+
+    let is_certain = damage == Harm::UnstartedVoter && has_join_exited;
+    was_stopped && !damage.is_loss_of_data() && !is_certain
+}
+
+/// The verdicts that are not published yet: one for each invariant, and one for each damage to a member that is not excused.
+fn conclude_findings(
+    findings: &[Finding],
+    review: &CaseReview<'_>,
+    facts: &CaseFacts,
+    state: &ClusterState,
+) -> Vec<Judgement> {
+    let mut verdicts: Vec<Judgement> = Vec::new();
+    for finding in findings.iter().filter(|finding| !finding.is_published) {
+        let mut judgement = finding.verdict.judgement.clone();
+        let is_member_damage = judgement.name != finding.verdict.invariant.check_id();
+        let is_violation = judgement.finding() == Verdict::Fail;
+
+        match review.rule_on(FailedCheck::Cluster(finding)) {
+            _ if !is_violation => {}
+            Ruling::Intended => continue,
+            Ruling::Known if is_member_damage => continue,
+            Ruling::Known if judgement.unenforced.is_none() => {
+                judgement.verdict = Verdict::KnownFailure;
+            }
+            _ => judgement = add_advice(finding, findings, review.plan, facts, state),
+        }
+
+        match verdicts
+            .iter_mut()
+            .find(|other| other.name == judgement.name)
+        {
+            Some(other) if !is_member_damage => keep_worse(other, judgement),
+            _ => verdicts.push(judgement),
+        }
+    }
+
+    for intended in findings.iter().rev().filter(|it| it.intended_by.is_some()) {
+        mention_intended_harm(&mut verdicts, &intended.verdict.judgement);
+    }
+    verdicts
+}
+
+fn keep_worse(kept: &mut Judgement, other: Judgement) {
+    if other.finding() > kept.finding() {
+        *kept = other;
+    }
+}
+
+/// A rule does not know that a violation was intended, so its own words might deny that there was one.
+fn mention_intended_harm(verdicts: &mut [Judgement], violation: &Judgement) {
+    for verdict in verdicts {
+        if verdict.name == violation.name && verdict.finding() == Verdict::Pass {
+            verdict.actual = format!("as intended, {}", violation.actual);
+        }
+    }
+}
+
+/// A case that went without a setting of the user's configuration has not shown that the configuration works.
+fn judge_missing_file(file: &MissingFile) -> Judgement {
+    Judgement::new(
+        CheckId::invariant(None, "config-complete"),
+        Verdict::Inconclusive,
+        "the nodes have each file that the configuration names",
+        file.describe(),
+    )
+}
+
+/// A bug whose task was skipped, or that does not affect the running versions, gets no verdict.
+fn judge_absent_bugs(plan: &Plan, tasks: &[DecidedTask<'_>]) -> Vec<(Task, Judgement)> {
+    let verdicts = plan.known_bad.iter().filter_map(|bug| {
+        let task = tasks
+            .iter()
+            .find(|task| task.planned.name == bug.fails.step)?;
+        let how_it_passed = if task.decision.inconclusive {
+            TaskPass::Inconclusive
+        } else {
+            TaskPass::Conclusive
+        };
+        let judgement = bug.judge_pass(&task.facts.running_versions, how_it_passed)?;
+        Some((task.planned.clone(), judgement))
+    });
+    verdicts.collect()
+}
+
+/// The first task that passed although a known bug should have made it fail.
+fn name_unexpected_pass(absent_bugs: &[(Task, Judgement)]) -> Option<String> {
+    let mut bugs = absent_bugs.iter();
+    let (task, _) = bugs.find(|(_, judgement)| judgement.verdict == Verdict::Fail)?;
+    Some(task.name.clone())
+}

@@ -1,0 +1,111 @@
+//! Lets the judge follow a running case, and publishes its verdicts.
+
+use std::sync::{Arc, Mutex};
+
+use super::case_facts::{CaseFacts, CustomPrograms};
+use super::case_judge::{Judge, invariant_event};
+use super::decided_task::TaskDecision;
+use super::decision::CaseResult;
+use joinder_model::event::{Event, Judgement, Outcome};
+use joinder_model::state::{Bus, ClusterState};
+use joinder_system::lock;
+use joinder_system::stop::Stop;
+use joinder_tasks::expect::Assessment;
+use joinder_tasks::plan::{Plan, Task};
+
+/// Dropping it ends its watch of the bus.
+pub(in crate::runner) struct LiveJudge {
+    judge: Arc<Mutex<Judge>>,
+    events: Bus,
+}
+
+impl LiveJudge {
+    /// A violation that ends the tasks requests `tasks_stop`.
+    pub(in crate::runner) fn start(
+        plan: &Plan,
+        programs: CustomPrograms,
+        events: &Bus,
+        tasks_stop: &Stop,
+    ) -> Self {
+        let judge = Arc::new(Mutex::new(Judge::new(plan.clone(), programs)));
+
+        let (watching_judge, tasks_stop) = (Arc::downgrade(&judge), tasks_stop.soft.clone());
+        events.add_watcher(Box::new(move |entry, state| {
+            let judge = watching_judge.upgrade()?;
+            let mut judge = lock(&judge);
+            let events = judge.apply(entry, &state.cluster);
+            if judge.facts.fatal_violation.is_some() {
+                tasks_stop.cancel();
+            }
+            Some(events)
+        }));
+        Self {
+            judge,
+            events: events.clone(),
+        }
+    }
+
+    /// Awaits `work`, and records when a signal requests `stop`.
+    pub(in crate::runner) async fn record_signal_during<T>(
+        &self,
+        stop: &Stop,
+        work: impl Future<Output = T>,
+    ) -> T {
+        tokio::pin!(work);
+        tokio::select! {
+            biased;
+            () = stop.soft.cancelled() => self.events.publish(Event::StopRequested),
+            result = &mut work => return result,
+        };
+        work.await
+    }
+
+    pub(in crate::runner) fn read_facts<T>(&self, read: impl FnOnce(&CaseFacts) -> T) -> T {
+        self.read(|judge, _| read(&judge.facts))
+    }
+
+    /// `None` if a stop has kept the task's evidence from being complete.
+    pub(in crate::runner) fn assessment_of(&self, task: &Task) -> Option<Assessment> {
+        self.read(|judge, _| judge.running_tasks.get(&task.index)?.assessment.clone())
+    }
+
+    /// Decides a task whose other verdicts are published, and publishes those on known bugs.
+    pub(in crate::runner) fn decide_task(&self, task: &Task, outcome: &Outcome) -> TaskDecision {
+        let decision = self.read(|judge, _| judge.decide_task(task, outcome));
+        self.publish_verdicts(task, &decision.known_bug_verdicts);
+        decision
+    }
+
+    pub(in crate::runner) fn publish_verdicts(&self, task: &Task, verdicts: &[Judgement]) {
+        for judgement in verdicts {
+            self.events.publish(Event::Judged {
+                task_index: task.index,
+                task_name: task.name.clone(),
+                judgement: judgement.clone(),
+            });
+        }
+    }
+
+    /// Whether an invariant or damage would fail the case if it ended now.
+    pub(in crate::runner) fn has_found_harm(&self) -> bool {
+        self.read(|judge, state| judge.decide_case(state).has_harm)
+    }
+
+    /// Ends the case, and publishes the verdicts that had to wait for that.
+    pub(in crate::runner) fn finish(self) -> CaseResult {
+        let decision = self.read(Judge::decide_case);
+        for judgement in decision.case_verdicts {
+            self.events.publish(invariant_event(judgement));
+        }
+        for (task, judgement) in decision.absent_bugs {
+            self.publish_verdicts(&task, &[judgement]);
+        }
+        decision.result
+    }
+
+    /// The bus locks the judge while it holds its own lock, so this takes the two in the same order.
+    fn read<T>(&self, read: impl FnOnce(&Judge, &ClusterState) -> T) -> T {
+        self.events
+            .read_state(|state| read(&lock(&self.judge), &state.cluster))
+    }
+}

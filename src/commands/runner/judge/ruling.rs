@@ -1,0 +1,193 @@
+//! What a failed check means for its case. [`CaseReview::rule_on`] decides that for all of them.
+
+use super::case_facts::{CaseFacts, Finding};
+use super::decided_task::{DecidedTask, TaskFailure};
+use super::overload;
+use joinder_model::event::{Harm, Incident, Judgement};
+use joinder_model::state::ClusterState;
+use joinder_tasks::expect::KnownBad;
+use joinder_tasks::invariant::InvariantVerdict;
+use joinder_tasks::plan::{Breaks, Language, Plan, Step, Task};
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Ruling {
+    /// The workflow has declared it for that node and time.
+    Intended,
+    /// A known bug has shown, and names it.
+    Known,
+    /// It is a timeout on an overloaded machine, or follows from one.
+    Overload,
+    Failed,
+}
+
+#[derive(Clone, Copy)]
+pub(super) enum FailedCheck<'a> {
+    /// The step of a task, or its expectations or faults.
+    Task(&'a DecidedTask<'a>),
+    /// A fault of this task that has outlived it.
+    Fault(&'a Task),
+    /// An invariant, or damage.
+    Cluster(&'a Finding),
+}
+
+pub(super) struct CaseReview<'a> {
+    pub(super) plan: &'a Plan,
+    pub(super) tasks: &'a [DecidedTask<'a>],
+}
+
+impl CaseReview<'_> {
+    pub(super) fn rule_on(&self, check: FailedCheck<'_>) -> Ruling {
+        if Self::is_intended(check) {
+            Ruling::Intended
+        } else if self.is_known(check) {
+            Ruling::Known
+        } else if self.is_explained_by_overload(check) {
+            Ruling::Overload
+        } else {
+            Ruling::Failed
+        }
+    }
+
+    /// A task's own `ignoreError` and `joins` keep it from being a failed check at all.
+    fn is_intended(check: FailedCheck<'_>) -> bool {
+        matches!(check, FailedCheck::Cluster(finding) if finding.intended_by.is_some())
+    }
+
+    fn is_known(&self, check: FailedCheck<'_>) -> bool {
+        match check {
+            FailedCheck::Task(task) => task.has_hit_known_bug(),
+            FailedCheck::Fault(_) => false,
+            FailedCheck::Cluster(Finding { verdict, .. }) => {
+                let has_join_failed = |node: &String| {
+                    let mut tasks = self.tasks.iter();
+                    tasks.any(|task| task.has_hit_known_bug_on(node))
+                };
+                let is_named = |incident| self.is_named_by_shown_bug(incident);
+                (follows_from_failed_join(verdict) && verdict.node.iter().any(has_join_failed))
+                    || verdict.incident.iter().any(is_named)
+            }
+        }
+    }
+
+    fn is_named_by_shown_bug(&self, incident: &Incident) -> bool {
+        let naming_bugs = self.plan.known_bad.iter();
+        naming_bugs
+            .filter(|bug| bug.names_damage(incident.harm))
+            .any(|bug| {
+                let mut tasks = self.tasks.iter();
+                tasks.any(|task| has_shown(bug, task) && self.may_have_caused(task, incident))
+            })
+    }
+
+    /// A bug often shows in a later task than its harm, but never in an earlier one. If it fails joins, it only harms their members.
+    fn may_have_caused(&self, task: &DecidedTask<'_>, incident: &Incident) -> bool {
+        let is_in_later_task = self.tasks.iter().any(|later| {
+            later.is_top_level(self.plan)
+                && !matches!(later.planned.step, Step::Delete(_) | Step::Export(_))
+                && task.facts.began < later.facts.began
+                && later.facts.began < incident.time.start
+        });
+
+        let assessment = task.facts.assessment.as_ref();
+        let failed_joins = assessment.map(|assessment| &assessment.residues);
+        let is_on_other_node = failed_joins.is_some_and(|joins| {
+            let is_other = |node: &String| !joins.is_empty() && !joins.contains_key(node);
+            !incident.harm.is_loss_of_data() && incident.nodes.iter().any(is_other)
+        });
+        !is_in_later_task && !is_on_other_node
+    }
+
+    fn is_explained_by_overload(&self, check: FailedCheck<'_>) -> bool {
+        let has_step_timed_out = self.tasks.iter().any(|task| {
+            task.decision.failure == TaskFailure::FailsCase
+                && task.facts.step.has_failed()
+                && overload::explains_task(task)
+        });
+        match check {
+            FailedCheck::Task(task) => overload::explains_task(task),
+            FailedCheck::Fault(_) => has_step_timed_out,
+            FailedCheck::Cluster(finding) => {
+                overload::explains_violation(&finding.verdict, has_step_timed_out)
+            }
+        }
+    }
+}
+
+fn has_shown(bug: &KnownBad, task: &DecidedTask<'_>) -> bool {
+    bug.fails.step == task.planned.name
+        && task.decision.known_bug_verdicts.iter().any(|verdict| {
+            verdict.shows_known_bug && verdict.name.known_bad_issue() == Some(bug.issue.as_str())
+        })
+}
+
+fn follows_from_failed_join(verdict: &InvariantVerdict) -> bool {
+    verdict.invariant.info().excused_by_known_join_failure && verdict.judgement.damage().is_none()
+}
+
+/// Whether its ruling has to wait until the case has shown its known bugs.
+pub(super) fn may_be_known_bug(violation: &InvariantVerdict, plan: &Plan) -> bool {
+    plan.known_bad.iter().any(|bug| {
+        let is_named = |incident: &Incident| bug.names_damage(incident.harm);
+        follows_from_failed_join(violation) || violation.incident.iter().any(is_named)
+    })
+}
+
+/// The verdict of a finding, with the line that would declare its harm and that of `all` others in the same task.
+pub(super) fn add_advice(
+    finding: &Finding,
+    all: &[Finding],
+    plan: &Plan,
+    facts: &CaseFacts,
+    state: &ClusterState,
+) -> Judgement {
+    let find_task = |incident: &Incident| facts.find_task_at(incident.time.end, plan);
+    let mut judgement = finding.verdict.judgement.clone();
+    // kinder's files cannot have the key.
+    let incident = finding
+        .undeclared_harm()
+        .filter(|_| plan.language == Language::V2);
+    let Some(task) = incident.and_then(find_task) else {
+        return judgement;
+    };
+
+    let in_same_task: Vec<&Incident> = all
+        .iter()
+        .filter_map(Finding::undeclared_harm)
+        .filter(|other| find_task(other).is_some_and(|other| other.index == task.index))
+        .collect();
+    if let Some(earlier) = incident.and_then(|it| find_early_declaration(it, task, plan)) {
+        judgement.advice.push(format!(
+            "task {:?} declares such harm, but had ended before this began; if it is the cause, let its script wait for the effect",
+            earlier.name
+        ));
+    }
+    judgement.advice.push(format!(
+        "if task {:?} does this on purpose, give it `{}`",
+        task.name,
+        Breaks::suggest(task.breaks.as_ref(), &in_same_task, state)
+    ));
+
+    let invariant = finding.verdict.invariant;
+    let may_outlast_task =
+        incident.is_some_and(|it| matches!(it.harm, Harm::MembersDisagree | Harm::SecondCluster));
+    if may_outlast_task && judgement.name == invariant.check_id() {
+        judgement.advice.push(format!(
+            "if it is meant to last, add `invariants: {{off: [{}]}}` to the workflow instead",
+            invariant.as_str()
+        ));
+    }
+    judgement
+}
+
+/// The task before `task`, if that declares the incident's kind of harm.
+fn find_early_declaration<'a>(
+    incident: &Incident,
+    task: &Task,
+    plan: &'a Plan,
+) -> Option<&'a Task> {
+    let earlier = plan.tasks.iter().rfind(|other| other.index < task.index)?;
+    let mut declared = earlier.breaks.iter().flat_map(|breaks| &breaks.harm);
+    declared
+        .any(|harm| harm.includes(incident.harm))
+        .then_some(earlier)
+}

@@ -1,0 +1,211 @@
+//! The etcd of a voter that has served does not crash while it is in the member list.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use super::{InvariantInfo, PassedChecks, Rule, RuleContext, RuleResult, Violation};
+use joinder_model::event::{
+    Event, EventRecord, Harm, MemberId, MemberMilestone, Notice, ProcessEnd,
+};
+use joinder_model::state::ClusterState;
+use joinder_system::clock::Stamp;
+use joinder_system::time_range::TimeRange;
+
+pub(super) const INFO: InvariantInfo = InvariantInfo {
+    requirement: "the etcd of a voter that has served does not crash while it is in the member list",
+    evidence: "how each etcd process has ended, according to the container runtime, systemd or joinder's agent, and its last log lines",
+    tolerance: "an end on SIGTERM or with its node is no crash; 3 s for the removal of its member to show; a crash stops no task",
+    inconclusive_if: "a voter's etcd has started again, and nobody has reported how it had ended",
+    origin: "the kubelet restarts etcd within seconds, and the other voters hide that",
+    advice: "look at the end of that etcd's previous log, and at the node's memory",
+    ends_tasks: false,
+    needs_all_samples: true,
+    ..InvariantInfo::DEFAULTS
+};
+
+/// A member ends when it learns of its removal, which the samples show a moment later.
+const REMOVAL_DELAY: Duration = Duration::from_secs(3);
+/// The time of an end can be that of its report, and so later than the next start.
+const REPORT_DELAY: Duration = Duration::from_secs(3);
+
+/// Intents and removals can be published after an end, so all is judged at the end of the case.
+#[derive(Default)]
+pub(super) struct NoEtcdCrash {
+    /// The kubelet's back-off limits their number.
+    exits: Vec<VoterExit>,
+    /// By node.
+    lives: BTreeMap<String, ProcessLives>,
+}
+
+struct VoterExit {
+    node: String,
+    member: MemberId,
+    end: ProcessEnd,
+    time: Stamp,
+    seq: u64,
+}
+
+#[derive(Default)]
+struct ProcessLives {
+    last_start: Option<Stamp>,
+    /// From one start of a voter's etcd to the next. Each must have an end.
+    restarts: Vec<TimeRange>,
+    ends: Vec<Stamp>,
+}
+
+impl Rule for NoEtcdCrash {
+    fn check_event(
+        &mut self,
+        record: &EventRecord,
+        context: &RuleContext,
+    ) -> Result<(), Violation> {
+        let Event::Noticed {
+            node,
+            observed_at: time,
+            notice,
+        } = &record.event
+        else {
+            return Ok(());
+        };
+
+        match notice {
+            Notice::EtcdEnded { end } => {
+                self.lives_on(node).ends.push(*time);
+                let exit = find_served_voter(node, context.state).map(|member| VoterExit {
+                    node: node.clone(),
+                    member,
+                    end: end.clone(),
+                    time: *time,
+                    seq: record.seq,
+                });
+                self.exits.extend(exit);
+            }
+            Notice::ProcessStarted {
+                component,
+                start_count,
+            } if component == "etcd" => {
+                let lives = self.lives_on(node);
+                // The count begins again with the node.
+                if let Some(earlier_start) = lives.last_start.replace(*time)
+                    && *start_count > 1
+                    && was_voter_before(node, *time, context.state)
+                {
+                    lives.restarts.push(TimeRange::new(earlier_start, *time));
+                }
+            }
+            _ => {}
+        }
+        Ok(())
+    }
+
+    fn final_violations(&self, context: &RuleContext) -> Vec<Violation> {
+        let crashes = self.exits.iter();
+        crashes
+            .filter(|exit| exit.is_crash(context.state))
+            .map(|exit| exit.to_violation(context))
+            .collect()
+    }
+
+    fn final_result(&self, context: &RuleContext) -> RuleResult {
+        let state = context.state;
+        if state.max_voters == 0 {
+            return context.result_if_etcd_gave_no_evidence("no voter returned a list");
+        }
+        if let Some((node, time)) = self.find_unexplained_restart(state) {
+            return RuleResult::Inconclusive(format!(
+                "etcd on {node} started again at {}, and it is unknown how it had ended",
+                state.format_time(time)
+            ));
+        }
+
+        let mut ends = PassedChecks::default();
+        for exit in &self.exits {
+            ends.add_with_evidence(exit.describe(state), [exit.seq]);
+        }
+        if ends.is_empty() {
+            RuleResult::held("no voter's etcd has ended", [])
+        } else {
+            ends.held_with_sentences()
+        }
+    }
+}
+
+impl NoEtcdCrash {
+    fn lives_on(&mut self, node: &str) -> &mut ProcessLives {
+        self.lives.entry(node.to_owned()).or_default()
+    }
+
+    fn find_unexplained_restart(&self, state: &ClusterState) -> Option<(&str, Stamp)> {
+        self.lives.iter().find_map(|(node, lives)| {
+            let unexplained = lives.restarts.iter().find(|life| {
+                let life = TimeRange::new(life.start, life.end.after(REPORT_DELAY));
+                !lives.ends.iter().any(|end| life.contains(*end))
+                    && !state.intents.covers(Harm::Kill, node, life)
+            })?;
+            Some((node.as_str(), unexplained.end))
+        })
+    }
+}
+
+/// The member on this node, if it is listed and has responded as a voter. An installer may reset a node whose `init` has failed.
+fn find_served_voter(node: &str, state: &ClusterState) -> Option<MemberId> {
+    let status = state.last_status(node)?;
+    let mut runs = state.nodes.get(node)?.kubeadm_runs.iter();
+    let has_failed_to_found =
+        !state.is_initialized() && runs.any(|run| run.command == "init" && run.failure().is_some());
+
+    let is_voter = !status.is_learner && state.members.get(&status.id)?.is_voter();
+    (is_voter && !has_failed_to_found).then_some(status.id)
+}
+
+/// An installer may run `etcd --version` before it starts a member.
+fn was_voter_before(node: &str, time: Stamp, state: &ClusterState) -> bool {
+    let member = find_served_voter(node, state).and_then(|id| state.members.get(&id));
+    member.is_some_and(|member| member.was_voter_at(time))
+}
+
+impl VoterExit {
+    fn is_crash(&self, state: &ClusterState) -> bool {
+        let time = TimeRange::new(self.time, self.time);
+        let is_abnormal = match self.end {
+            ProcessEnd::Orderly => false,
+            ProcessEnd::Killed => !state.intents.covers(Harm::Kill, &self.node, time),
+            ProcessEnd::OutOfMemory | ProcessEnd::Failed { .. } => true,
+        };
+
+        let member = state.members.get(&self.member);
+        let removal = member.and_then(|member| member.observation_of(MemberMilestone::Removed));
+        let latest_removal = self
+            .time
+            .after(state.extend_for_slow_machine(REMOVAL_DELAY));
+        is_abnormal && removal.is_none_or(|removal| removal.time > latest_removal)
+    }
+
+    fn describe(&self, state: &ClusterState) -> String {
+        let time = state.format_time(self.time);
+        format!("etcd on {} {} at {time}", self.node, self.end)
+    }
+
+    fn to_violation(&self, context: &RuleContext) -> Violation {
+        let headline = self.describe(context.state);
+        let (actual, sentence) = match &self.end {
+            ProcessEnd::Failed {
+                message: Some(message),
+                ..
+            } => (
+                format!("{headline}: {message}"),
+                format!("{headline}\n{message}"),
+            ),
+            _ => (headline.clone(), headline),
+        };
+        let harm = match self.end {
+            ProcessEnd::Killed => Harm::Kill,
+            _ => Harm::Crash,
+        };
+        Violation::new(actual, [self.seq])
+            .on_node(&self.node)
+            .showing(harm, TimeRange::new(self.time, self.time))
+            .with_sentence(sentence)
+            .possibly_intended(context)
+    }
+}
