@@ -36,6 +36,11 @@ impl IntentSource {
         matches!(self, Self::Task { .. } | Self::Reset)
     }
 
+    /// Whether it harms one container, and not whichever has the node's name.
+    pub fn acts_on_container(&self) -> bool {
+        matches!(self, Self::Fault { .. } | Self::Step | Self::Engine)
+    }
+
     /// Whether it follows from the workflow alone, so that a replay can work it out again.
     pub fn is_planned(&self) -> bool {
         matches!(self, Self::Task { .. } | Self::Expectation { .. })

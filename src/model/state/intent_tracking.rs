@@ -50,8 +50,7 @@ impl ClusterState {
                     self.end_intents(&IntentSource::Upgrade, Some(node));
                 }
             }
-            // A new container of that name owes nothing to the old one.
-            Event::NodeUp { node, .. } => self.end_intents(&IntentSource::Engine, Some(node)),
+            Event::NodeUp { node, .. } => self.end_intents_on_former_container(node),
             Event::NodeChanged {
                 change: NodeChange::Removed,
                 ..
@@ -84,6 +83,17 @@ impl ClusterState {
             {
                 self.client_history.restart_registers(self.now);
             }
+        }
+    }
+
+    /// A new container of that name owes nothing to the old one, even if the fault that has killed that one is never healed.
+    fn end_intents_on_former_container(&mut self, node: &str) {
+        let sources: Vec<IntentSource> = (self.intents.iter())
+            .filter(|intent| intent.node == node && intent.source.acts_on_container())
+            .map(|intent| intent.source.clone())
+            .collect();
+        for source in &sources {
+            self.end_intents(source, Some(node));
         }
     }
 

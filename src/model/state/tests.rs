@@ -2,10 +2,13 @@
 
 use fastrand::Rng;
 
-use super::fixture::{at_seconds, between_seconds, empty_sample};
+use super::fixture::{
+    RunFixture, at_seconds, between_seconds, empty_sample, final_state, node_name,
+};
 use super::*;
 use crate::event::{
-    EtcdMetrics, EtcdSample, Event, EventRecord, Member, MemberId, MemberStatus, ResourceUsage,
+    EtcdMetrics, EtcdSample, Event, EventRecord, Harm, IntentSource, Member, MemberId,
+    MemberStatus, ResourceUsage,
 };
 use joinder_system::clock::Stamp;
 use joinder_system::time_range::TimeRange;
@@ -243,4 +246,32 @@ fn random_times_and_members_cause_no_panic() {
     }
 
     assert!(!cluster.members.is_empty());
+}
+
+#[test]
+fn a_new_container_ends_what_was_done_to_the_old_one() {
+    let id = "fire".to_owned();
+    let nodes = vec![node_name(1), node_name(2)];
+
+    for source in [
+        IntentSource::Fault { index: 1, id },
+        IntentSource::Step,
+        IntentSource::Engine,
+    ] {
+        let mut run = RunFixture::after_init(1);
+        run.publish(
+            source
+                .clone()
+                .begin(nodes.clone(), &Harm::OF_STOP, run.now()),
+        );
+        run.publish(Event::NodeUp {
+            node: node_name(2),
+            address: [10, 213, 0, 2].into(),
+            role: None,
+        });
+
+        let cluster = final_state(&run).cluster;
+        assert!(cluster.is_kept_down(&node_name(1)), "{source:?}");
+        assert!(!cluster.is_kept_down(&node_name(2)), "{source:?}");
+    }
 }
