@@ -14,7 +14,7 @@ struct RetiredKey {
 const RETIRED_KEYS: [RetiredKey; 1] = [RetiredKey {
     section: "invariants",
     name: "aliveAtEnd",
-    upgrade_step: "delete it: `alive-at-end` is checked unless `off` names it",
+    upgrade_step: "delete it: `alive-at-end` is checked by default; if the cluster may end dead, give the task that stops it `breaks` with `outage`",
 }];
 
 pub(crate) fn upgrade_step_for(key: &str) -> Option<&'static str> {

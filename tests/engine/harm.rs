@@ -62,6 +62,8 @@ async fn lost_writes_fail_whatever_else_their_task_has() {
             "{task}"
         );
         assert_eq!(run.exit_code(), 100, "{task}");
+        let advice = &run.judgement("damage-lost-writes").advice;
+        assert_contains(&advice[0], "unsafe-no-fsync");
     }
 }
 
@@ -173,6 +175,11 @@ async fn an_end_on_sigterm_is_shown_and_a_kill_needs_a_declaration_for_its_node(
         assert_contains(
             message(&run, Invariant::NoEtcdCrash),
             "etcd on one-control-plane-2",
+        );
+        assert_eq!(
+            run.judgement("no-etcd-crash").shows_intended_harm,
+            expected == Verdict::Pass && !keys.is_empty(),
+            "{end} {keys}"
         );
     }
 }

@@ -34,6 +34,8 @@ struct StoredJudgement {
     advice: Vec<String>,
     #[serde(default)]
     shows_known_bug: bool,
+    #[serde(default)]
+    shows_intended_harm: bool,
     unenforced: Option<Verdict>,
 }
 
@@ -51,6 +53,7 @@ impl<'de> Deserialize<'de> for Judgement {
             nodes: stored.nodes.unwrap_or_default(),
             advice: stored.advice,
             shows_known_bug: stored.shows_known_bug,
+            shows_intended_harm: stored.shows_intended_harm,
             unenforced: stored.unenforced,
         };
         if is_old {

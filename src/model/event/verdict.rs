@@ -117,6 +117,9 @@ pub struct Judgement {
     /// Whether it is about an entry of `knownBad`, and the task has failed as that says.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub shows_known_bug: bool,
+    /// Whether it has passed only because the harm in `actual` was intended.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub shows_intended_harm: bool,
     /// In a cluster that is only watched, `verdict` is "not applicable", so that it counts nowhere. This is what it would be otherwise.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub unenforced: Option<Verdict>,
@@ -140,6 +143,7 @@ impl Judgement {
             nodes: Vec::new(),
             advice: Vec::new(),
             shows_known_bug: false,
+            shows_intended_harm: false,
             unenforced: None,
         }
     }

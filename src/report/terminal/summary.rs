@@ -285,6 +285,7 @@ impl Summary<'_> {
         }
         // A fault or an expectation that was skipped makes a pass worth less.
         self.add_expectations(case, Verdict::NotApplicable);
+        self.add_intended_harm(case);
         self.add_list("known", &invariant_names(case, Verdict::KnownFailure));
         self.add_tolerated_failures(case);
         self.add_problems(case);
@@ -313,6 +314,17 @@ impl Summary<'_> {
             _ => format!("{count} checks (-v lists them)"),
         };
         self.add_line(Tone::Good, "held", &text);
+    }
+
+    /// These invariants count as held, although there was harm.
+    fn add_intended_harm(&mut self, case: &Case) {
+        for ExplainedVerdict { judgement, .. } in &case.invariants {
+            if judgement.shows_intended_harm {
+                let harm = case.strip_cluster_name(&judgement.actual);
+                let text = format!("{}: {harm}", judgement.name);
+                self.add_shortened(Tone::Warning, "excused", &text);
+            }
+        }
     }
 
     /// Whoever tests a fix must learn whether a failure is the workflow's bug, and whether a pass shows that it is gone.
@@ -729,9 +741,11 @@ mod tests {
     use std::io;
 
     use super::*;
-    use joinder_model::event::{CallKind, CallOutcome, ClientCall, ConfigAdaptation};
+    use joinder_model::event::{
+        CallKind, CallOutcome, ClientCall, ConfigAdaptation, INVARIANTS_TASK, INVARIANTS_TASK_INDEX,
+    };
     use joinder_model::record::FinishError;
-    use joinder_model::state::fixture::{RunFixture, final_state, fixture_time};
+    use joinder_model::state::fixture::{RunFixture, final_state, fixture_time, make_judgement};
 
     fn summary_of(fixture: &RunFixture) -> String {
         render_summary(
@@ -831,6 +845,28 @@ mod tests {
         insta::assert_snapshot!(
             "summary_broken",
             summary_of(&RunFixture::with_broken_invariant())
+        );
+    }
+
+    #[test]
+    fn a_pass_shows_the_harm_that_it_has_excused() {
+        let mut run = RunFixture::joining();
+        for (name, is_excused) in [("no-etcd-crash", true), ("no-alarm", false)] {
+            let mut judgement = make_judgement(name, Verdict::Pass, "as intended, it died", &[]);
+            judgement.shows_intended_harm = is_excused;
+            run.publish_judgement(INVARIANTS_TASK_INDEX, INVARIANTS_TASK, judgement);
+        }
+        run.finish_case(1, None);
+
+        let summary = summary_of(&run.finish(0));
+
+        let excused: Vec<_> = summary
+            .lines()
+            .filter(|it| it.starts_with("excused"))
+            .collect();
+        assert_eq!(
+            excused,
+            ["excused      no-etcd-crash: as intended, it died"]
         );
     }
 

@@ -17,7 +17,7 @@ pub(super) const INFO: InvariantInfo = InvariantInfo {
     tolerance: "an end on SIGTERM or with its node is no crash; 3 s for the removal of its member to show; a crash stops no task",
     inconclusive_if: "a voter's etcd has started again, and nobody has reported how it had ended",
     origin: "the kubelet restarts etcd within seconds, and the other voters hide that",
-    advice: "look at the end of that etcd's previous log, and at the node's memory",
+    advice: "look at the node's memory, and at the end of that etcd's log below `nodes` in the artifacts",
     ends_tasks: false,
     needs_all_samples: true,
     ..InvariantInfo::DEFAULTS
@@ -166,19 +166,13 @@ fn was_voter_before(node: &str, time: Stamp, state: &ClusterState) -> bool {
 
 impl VoterExit {
     fn is_crash(&self, state: &ClusterState) -> bool {
-        let time = TimeRange::new(self.time, self.time);
-        let is_abnormal = match self.end {
-            ProcessEnd::Orderly => false,
-            ProcessEnd::Killed => !state.intents.covers(Harm::Kill, &self.node, time),
-            ProcessEnd::OutOfMemory | ProcessEnd::Failed { .. } => true,
-        };
-
         let member = state.members.get(&self.member);
         let removal = member.and_then(|member| member.observation_of(MemberMilestone::Removed));
         let latest_removal = self
             .time
             .after(state.extend_for_slow_machine(REMOVAL_DELAY));
-        is_abnormal && removal.is_none_or(|removal| removal.time > latest_removal)
+        self.end != ProcessEnd::Orderly
+            && removal.is_none_or(|removal| removal.time > latest_removal)
     }
 
     fn describe(&self, state: &ClusterState) -> String {

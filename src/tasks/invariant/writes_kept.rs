@@ -21,6 +21,7 @@ pub(super) const INFO: InvariantInfo = InvariantInfo {
     tolerance: "30 s for etcd to respond, less what `alive-at-end` has waited; one attempt during an intended outage; not after a split that `off` or `violated` accepts, because the keys may be read from the wrong cluster",
     inconclusive_if: "no write was acknowledged; or the keys could not be read, and that is no matter for `alive-at-end`",
     origin: "etcd-io/etcd#14370",
+    advice: "look for `unsafe-no-fsync`, a disk that ignores fsync, or a member that began a cluster from old data",
     ends_tasks: false,
     ..InvariantInfo::DEFAULTS
 };
@@ -93,7 +94,8 @@ fn check_read(read: &FinalRead, seq: u64, context: &RuleContext) -> Result<RuleR
         return Err(
             Violation::new(loss.damage.description, loss.damage.evidence)
                 .with_sentence(loss.summary)
-                .with_incident(loss.damage.incident),
+                .with_incident(loss.damage.incident)
+                .possibly_intended(context),
         );
     }
     let actual = format!(

@@ -258,6 +258,7 @@ fn mention_intended_harm(verdicts: &mut [Judgement], violation: &Judgement) {
     for verdict in verdicts {
         if verdict.name == violation.name && verdict.finding() == Verdict::Pass {
             verdict.actual = format!("as intended, {}", violation.actual);
+            verdict.shows_intended_harm = true;
         }
     }
 }
