@@ -33,7 +33,7 @@ fn one_refused_request_to_the_api_server_ends_a_join() {
     // The workflow passes only if the fault was triggered, and kubeadm has failed with the proxy's answer.
     let args = ["--case", "resource=secrets", "--fast"];
     let calls_to_etcd = proxied_calls_of(
-        "real-refused",
+        "real-secrets",
         "workflows/bugs/join-read-refused.yaml",
         &args,
     );
