@@ -31,6 +31,8 @@ tasks:
       etcdctl member add {{ .cluster.cp2.name }} --learner --peer-urls=https://{{ .cluster.cp2.address }}:2380
       mv /root/etcd.yaml /etc/kubernetes/manifests/
       until ETCDCTL_ENDPOINTS=https://127.0.0.1:2379 etcdctl endpoint status; do sleep 1; done
+  # the kubelet may take more than 10 s to start it
+  breaks: {nodes: cp2, harm: [unstarted-learner]}
 - name: learner, explain
   exec:
     nodes: cp2
