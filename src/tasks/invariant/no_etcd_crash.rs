@@ -34,7 +34,7 @@ pub(super) struct NoEtcdCrash {
     /// The kubelet's back-off limits their number.
     exits: Vec<VoterExit>,
     /// By node.
-    lives: BTreeMap<String, ProcessLives>,
+    histories: BTreeMap<String, ProcessHistory>,
 }
 
 struct VoterExit {
@@ -46,7 +46,7 @@ struct VoterExit {
 }
 
 #[derive(Default)]
-struct ProcessLives {
+struct ProcessHistory {
     last_start: Option<Stamp>,
     /// From one start of a voter's etcd to the next. Each must have an end.
     restarts: Vec<TimeRange>,
@@ -70,7 +70,7 @@ impl Rule for NoEtcdCrash {
 
         match notice {
             Notice::EtcdEnded { end } => {
-                self.lives_on(node).ends.push(*time);
+                self.history_of(node).ends.push(*time);
                 let exit = find_served_voter(node, context.state).map(|member| VoterExit {
                     node: node.clone(),
                     member,
@@ -84,13 +84,13 @@ impl Rule for NoEtcdCrash {
                 component,
                 start_count,
             } if component == "etcd" => {
-                let lives = self.lives_on(node);
+                let history = self.history_of(node);
                 // The count begins again with the node.
-                if let Some(earlier_start) = lives.last_start.replace(*time)
+                if let Some(earlier_start) = history.last_start.replace(*time)
                     && *start_count > 1
                     && was_voter_before(node, *time, context.state)
                 {
-                    lives.restarts.push(TimeRange::new(earlier_start, *time));
+                    history.restarts.push(TimeRange::new(earlier_start, *time));
                 }
             }
             _ => {}
@@ -131,16 +131,16 @@ impl Rule for NoEtcdCrash {
 }
 
 impl NoEtcdCrash {
-    fn lives_on(&mut self, node: &str) -> &mut ProcessLives {
-        self.lives.entry(node.to_owned()).or_default()
+    fn history_of(&mut self, node: &str) -> &mut ProcessHistory {
+        self.histories.entry(node.to_owned()).or_default()
     }
 
     fn find_unexplained_restart(&self, state: &ClusterState) -> Option<(&str, Stamp)> {
-        self.lives.iter().find_map(|(node, lives)| {
-            let unexplained = lives.restarts.iter().find(|life| {
-                let life = TimeRange::new(life.start, life.end.after(REPORT_DELAY));
-                !lives.ends.iter().any(|end| life.contains(*end))
-                    && !state.intents.covers(Harm::Kill, node, life)
+        self.histories.iter().find_map(|(node, history)| {
+            let unexplained = history.restarts.iter().find(|uptime| {
+                let uptime = TimeRange::new(uptime.start, uptime.end.after(REPORT_DELAY));
+                !history.ends.iter().any(|end| uptime.contains(*end))
+                    && !state.intents.covers(Harm::Kill, node, uptime)
             })?;
             Some((node.as_str(), unexplained.end))
         })
