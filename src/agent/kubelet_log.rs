@@ -1,13 +1,11 @@
 //! The lines of the kubelet's journal about its certificate request, and about etcd's mirror pod.
 
 use std::io;
-use std::process::Stdio;
 use std::time::Duration;
 
-use tokio::io::{AsyncBufReadExt, BufReader};
-use tokio::process::Command;
 use tokio::time::sleep;
 
+use super::journal::JournalReader;
 use super::protocol::Responder;
 use joinder_model::event::Notice;
 use joinder_system::clock::Stamp;
@@ -29,26 +27,8 @@ pub(super) async fn follow_kubelet_log(responder: &Responder) {
 
 /// Follows the kubelet's journal with `journalctl` until that exits, and sends the host a notice for each line of interest.
 async fn report_lines(responder: &Responder) -> io::Result<()> {
-    let mut journalctl = Command::new("journalctl")
-        // Only new lines are needed, because the exported logs have the old ones.
-        .args([
-            "--unit=kubelet",
-            "--follow",
-            "--lines=0",
-            "--output=cat",
-            "--quiet",
-        ])
-        .stdin(Stdio::null())
-        .stdout(Stdio::piped())
-        .stderr(Stdio::null())
-        .kill_on_drop(true)
-        .spawn()?;
-    let Some(stdout) = journalctl.stdout.take() else {
-        return Ok(());
-    };
-
-    let mut lines = BufReader::new(stdout).lines();
-    while let Some(line) = lines.next_line().await? {
+    let mut journal = JournalReader::follow(&["--unit=kubelet", "--output=cat"])?;
+    while let Some(line) = journal.next_line().await? {
         if let Some(message) = certificate_message(&line) {
             let notice = Notice::CertificateRequest {
                 message: message.to_owned(),

@@ -22,6 +22,7 @@ pub mod fuzzing;
 mod http_client;
 mod init_process;
 mod inspect;
+mod journal;
 pub mod kubeadm_watch;
 mod kubelet_log;
 mod load;

@@ -1,17 +1,18 @@
 //! The ends of `etcd.service`, from systemd's journal.
 
 use std::io;
+use std::num::ParseIntError;
 use std::path::Path;
-use std::process::Stdio;
 use std::time::Duration;
 
+use nix::sys::signal::Signal;
 use serde::Deserialize;
-use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::process::Command;
 use tokio::time::sleep;
 
 use super::{Exit, LogTail, SIGNAL_BASE};
 use crate::cgroup::CgroupFs;
+use crate::journal::JournalReader;
 use joinder_system::clock::Stamp;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
@@ -45,27 +46,19 @@ pub(super) async fn follow(report: &impl Fn(Exit)) {
 }
 
 async fn follow_journal(report: &impl Fn(Exit)) -> io::Result<()> {
-    let mut journalctl = Command::new("journalctl")
-        .args(["--follow", "--lines=0", "--output=json", "--quiet"])
-        .args(MESSAGES_OF_END)
-        .stdin(Stdio::null())
-        .stdout(Stdio::piped())
-        .stderr(Stdio::null())
-        .kill_on_drop(true)
-        .spawn()?;
-    let Some(stdout) = journalctl.stdout.take() else {
-        return Ok(());
-    };
-
+    let mut journal = JournalReader::follow(&[&["--output=json"][..], &MESSAGES_OF_END].concat())?;
     let mut earlier_kills = CgroupFs::of_node().count_oom_kills();
-    let mut lines = BufReader::new(stdout).lines();
-    while let Some(line) = lines.next_line().await? {
+    while let Some(line) = journal.next_line().await? {
         let (time, entry): (Stamp, Entry) = (Stamp::now(), serde_json::from_str(&line)?);
+        let code = entry.to_shell_code().map_err(io::Error::other)?;
+
+        // The count is that of the whole node, and the kernel kills with SIGKILL.
         let kills = CgroupFs::of_node().count_oom_kills();
+        let has_new_kill = kills > std::mem::replace(&mut earlier_kills, kills);
         report(Exit {
             time,
-            code: entry.to_shell_code(),
-            is_out_of_memory: kills > std::mem::replace(&mut earlier_kills, kills),
+            code,
+            is_out_of_memory: has_new_kill && code == SIGNAL_BASE + Signal::SIGKILL as i32,
             log: read_log().await?,
         });
     }
@@ -81,12 +74,11 @@ async fn read_log() -> io::Result<LogTail> {
 }
 
 impl Entry {
-    fn to_shell_code(&self) -> i32 {
-        let status = self.exit_status.as_deref().unwrap_or_default();
-        let number = status.parse().unwrap_or_default();
-        match self.exit_code.as_deref() {
+    fn to_shell_code(&self) -> Result<i32, ParseIntError> {
+        let number: i32 = self.exit_status.as_deref().map_or(Ok(0), str::parse)?;
+        Ok(match self.exit_code.as_deref() {
             Some("killed" | "dumped") => SIGNAL_BASE + number,
             _ => number,
-        }
+        })
     }
 }
