@@ -52,6 +52,8 @@ pub(super) enum KubeconfigError {
 pub(super) struct ApiAccess {
     pub(super) server: String,
     pub(super) tls: Arc<ClientConfig>,
+    /// An API server ignores a token if the client has a certificate.
+    pub(super) tls_for_token: Arc<ClientConfig>,
 }
 
 impl ApiAccess {
@@ -87,22 +89,18 @@ impl ApiAccess {
         let cluster = &file["clusters"][0]["cluster"];
         let user = &file["users"][0]["user"];
 
-        let tls = read_tls_config(cluster, user)?;
+        let ca = read_pem(cluster, "certificate-authority")?;
+        let cert = read_pem(user, "client-certificate")?;
+        let key = read_pem(user, "client-key")?;
         let server = cluster["server"]
             .as_str()
             .ok_or(KubeconfigError::Missing { setting: "server" })?;
         Ok(Self {
             server: server.to_owned(),
-            tls: Arc::new(tls),
+            tls: Arc::new(tls::authenticated_client(&ca, &cert, &key)?),
+            tls_for_token: Arc::new(tls::client_without_certificate(&ca)?),
         })
     }
-}
-
-fn read_tls_config(cluster: &Value, user: &Value) -> Result<ClientConfig, KubeconfigError> {
-    let ca = read_pem(cluster, "certificate-authority")?;
-    let cert = read_pem(user, "client-certificate")?;
-    let key = read_pem(user, "client-key")?;
-    Ok(tls::authenticated_client(&ca, &cert, &key)?)
 }
 
 /// Reads a certificate or key of a kubeconfig's cluster or user `entry`: inline from `SETTING-data`, or else from the file that

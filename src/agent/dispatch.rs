@@ -22,7 +22,7 @@ use super::node_sampler::{fetch_etcd_metrics, sample_node};
 use super::process_group::{ProcessError, run_process};
 use super::procfs_reader::ProcFs;
 use super::protocol::{Call, CallResult, Responder};
-use super::proxy::{self, FaultRules, LateAuthority, ProxyError, Traffic};
+use super::proxy::{self, ApiServers, FaultRules, LateAuthority, ProxyError, Traffic};
 use joinder_model::event::failure::ConnectionTarget;
 use joinder_system::clock::Stamp;
 use joinder_system::lock;
@@ -125,7 +125,9 @@ impl CallHandler {
 
             // Questions about the node.
             Call::CheckCri { socket } => cri::check_ready(&socket).await?,
-            Call::ApiGet { path, .. } => return get_from_api_server(&path).await,
+            Call::ApiGet { path, .. } => return ask_api_server(Method::Get, &path).await,
+            Call::ApiRequest { method, path } => return ask_api_server(method, &path).await,
+            Call::SurveyApi => return survey_api().await,
             Call::Usage => return read_node_usage(),
             Call::Inspect { options } => return inspect_node(&options).await,
             Call::Probe { probe } => return Ok(run_probe(probe).await),
@@ -175,13 +177,7 @@ impl CallHandler {
             } => sample_node(&node, log, interval, responder).await,
 
             // The proxies, which disturb kubeadm's calls on purpose.
-            Call::Proxy { ipv6, api_servers } => {
-                self.run_proxy(Traffic {
-                    is_ipv6: ipv6,
-                    api_servers,
-                })
-                .await?;
-            }
+            Call::Proxy { ipv6, api_servers } => self.run_proxy(ipv6, api_servers).await?,
             Call::SetProxyAuthority { authority } => *lock(&self.proxy_authority) = Some(authority),
             Call::AddFault { fault } => self.proxy_faults.add(fault),
             Call::RemoveFault { key } => proxy::remove_fault(&self.proxy_faults, &key).await?,
@@ -193,6 +189,13 @@ impl CallHandler {
                 bytes,
             } => load::preload(&etcd, &prefix, bytes).await?,
             Call::Load { load } => load::run_client(&load, responder).await,
+            Call::ListRegularly { node, config_map } => {
+                load::list_regularly(&node, &config_map, responder).await;
+            }
+            Call::WriteMarkers { config_map, first } => {
+                load::write_markers(&config_map, first, responder).await;
+            }
+            Call::RunWatcher { watcher } => load::run_watcher(&watcher, responder).await,
             Call::FinalRead { etcd, prefix, node } => {
                 let final_read = load::read_final_state(&etcd, &prefix, &node).await?;
                 return Ok(CallResult::FinalRead { final_read });
@@ -202,11 +205,18 @@ impl CallHandler {
     }
 
     /// Runs a proxy for kubeadm's calls until this call is cancelled, and sends its reports to the host.
-    async fn run_proxy(&self, traffic: Traffic) -> Result<(), ProxyError> {
+    async fn run_proxy(
+        &self,
+        is_ipv6: bool,
+        api_servers: Option<ApiServers>,
+    ) -> Result<(), ProxyError> {
         let responder = self.responder.clone();
         let publish = Arc::new(move |result| responder.send(result));
         proxy::serve(
-            traffic,
+            Traffic {
+                is_ipv6,
+                api_servers,
+            },
             self.proxy_faults.clone(),
             self.proxy_authority.clone(),
             publish,
@@ -237,9 +247,14 @@ fn stop_signal(kill: bool) -> Signal {
     }
 }
 
-async fn get_from_api_server(path: &str) -> Result<CallResult, CallError> {
+async fn ask_api_server(method: Method, path: &str) -> Result<CallResult, CallError> {
     let client = ApiClient::LOCAL_ADMIN;
-    Ok(http_reply(client.request(Method::Get, path).await?))
+    Ok(http_reply(client.request(method, path).await?))
+}
+
+async fn survey_api() -> Result<CallResult, CallError> {
+    let survey = inspect::survey_api().await?;
+    Ok(CallResult::ApiSurvey { survey })
 }
 
 fn read_node_usage() -> Result<CallResult, CallError> {

@@ -44,6 +44,9 @@ fn pretend_success(call: &Call) -> Option<CallResult> {
         Call::SampleEtcd { .. }
         | Call::SampleNode { .. }
         | Call::Load { .. }
+        | Call::ListRegularly { .. }
+        | Call::WriteMarkers { .. }
+        | Call::RunWatcher { .. }
         | Call::Proxy { .. }
         | Call::Cancel { .. } => return None,
         _ => CallResult::Done,

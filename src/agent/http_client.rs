@@ -1,4 +1,4 @@
-//! Sends one request: to an API server with the credentials of a kubeconfig file, or over plain HTTP.
+//! Sends requests: to an API server with the credentials of a kubeconfig file, or over plain HTTP.
 
 use std::io;
 use std::net::{IpAddr, SocketAddr};
@@ -7,11 +7,14 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use http_body_util::{BodyExt, Full};
-use hyper::Request;
+use hyper::body::Incoming;
 use hyper::client::conn::http1;
+use hyper::{Request, Response};
 use hyper_util::rt::TokioIo;
 use rustls::ClientConfig;
 use rustls::pki_types::ServerName;
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
 use thiserror::Error;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
@@ -27,6 +30,8 @@ use joinder_system::wait::{extend_by_patience, timeout};
 
 /// A starting API server may accept a connection and never answer; the next request will find it ready.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(3);
+/// A consistent list waits 3 s for the server's cache, and is then read from etcd.
+const LIST_TIMEOUT: Duration = Duration::from_secs(6);
 /// kubeadm puts this name into the certificate of each API server, whichever addresses the configuration names.
 const NAME_OF_EVERY_API_SERVER: &str = "kubernetes";
 const HTTPS_PORT: u16 = 443;
@@ -66,13 +71,37 @@ pub(super) struct HttpResponse {
     pub(super) body: String,
 }
 
-pub(super) enum Method {
-    Get,
-    /// A server-side apply of this JSON, which creates the object if it does not exist.
-    Apply(String),
+impl HttpResponse {
+    /// Its status, followed by the API server's message if there is one.
+    pub(super) fn describe_error(&self) -> String {
+        let object: Value = serde_json::from_str(&self.body).unwrap_or_default();
+        let message = object["message"].as_str().unwrap_or_default();
+        format!("{} {message}", self.status).trim_end().to_owned()
+    }
+
+    pub(super) async fn read(response: Response<Incoming>) -> hyper::Result<Self> {
+        let status = response.status().as_u16();
+        let body = response.into_body().collect().await?.to_bytes();
+        Ok(Self {
+            status,
+            body: String::from_utf8_lossy(&body).into_owned(),
+        })
+    }
 }
 
-/// A client of an API server. Each request has its own connection.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Method {
+    Get,
+    /// With this bearer token in place of the kubeconfig's certificate.
+    GetWithToken(String),
+    /// A server-side apply of this JSON, which creates the object if it does not exist.
+    Apply(String),
+    Post(String),
+    Delete,
+}
+
+/// A client of an API server.
 #[derive(Clone, Copy)]
 pub(super) struct ApiClient {
     pub(super) kubeconfig: &'static str,
@@ -135,26 +164,50 @@ impl ApiClient {
         method: Method,
         path: &str,
     ) -> Result<HttpResponse, HttpError> {
+        let deadline = request_deadline();
+        let has_token = matches!(method, Method::GetWithToken(_));
+        let mut connection = self.connect_until(deadline, has_token, path).await?;
+        connection.request_until(deadline, method, path).await
+    }
+
+    /// Opens a connection for several requests, or for a watch.
+    pub(super) async fn connect(self) -> Result<HttpConnection, HttpError> {
+        self.connect_until(request_deadline(), false, "").await
+    }
+
+    /// `path` is only named in errors.
+    async fn connect_until(
+        self,
+        deadline: Instant,
+        has_token: bool,
+        path: &str,
+    ) -> Result<HttpConnection, HttpError> {
         let access = ApiAccess::load(self.kubeconfig).map_err(|source| HttpError::Kubeconfig {
             path: self.kubeconfig,
             source,
         })?;
         let target = self.server.target(&access);
-        let address = &target.address;
-        let url = format!("{address}{path}");
-        let deadline = Instant::now() + extend_by_patience(REQUEST_TIMEOUT);
-
-        let stream = match timeout_at(deadline, connect_tls(access.tls, &target)).await {
-            Ok(Ok(stream)) => stream,
-            Ok(Err(source)) => return Err(HttpError::Connect { url, source }),
-            Err(_elapsed) => return Err(HttpError::ConnectTimeout { url }),
+        let url = format!("{}{path}", target.address);
+        let tls = if has_token {
+            access.tls_for_token
+        } else {
+            access.tls
         };
 
-        match timeout_at(deadline, request_over(stream, method, address, path)).await {
-            Ok(result) => result,
-            Err(_elapsed) => Err(HttpError::ResponseTimeout { url }),
+        match timeout_at(deadline, connect_tls(tls, &target)).await {
+            Ok(Ok(stream)) => HttpConnection::over(stream, &target.address).await,
+            Ok(Err(source)) => Err(HttpError::Connect { url, source }),
+            Err(_elapsed) => Err(HttpError::ConnectTimeout { url }),
         }
     }
+}
+
+pub(super) fn list_deadline() -> Instant {
+    Instant::now() + extend_by_patience(LIST_TIMEOUT)
+}
+
+pub(super) fn request_deadline() -> Instant {
+    Instant::now() + extend_by_patience(REQUEST_TIMEOUT)
 }
 
 async fn connect_tls(
@@ -221,40 +274,114 @@ pub(super) async fn request_over(
     server: &str,
     path: &str,
 ) -> Result<HttpResponse, HttpError> {
-    let request = match method {
-        Method::Get => Request::get(path)
-            .header("host", server)
-            .body(Full::default())?,
-        // Kubernetes' server-side apply is a PATCH with a body in YAML, and JSON is valid YAML.
-        Method::Apply(json) => Request::patch(path)
-            .header("content-type", "application/apply-patch+yaml")
-            .header("host", server)
-            .body(Full::from(json))?,
-    };
-
-    exchange(stream, request)
-        .await
-        .map_err(|source| HttpError::Exchange {
-            url: format!("{server}{path}"),
-            source,
-        })
+    let mut connection = HttpConnection::over(stream, server).await?;
+    connection.request(method, path).await
 }
 
-/// Sends an HTTP/1 request over an open connection, and reads the whole response.
-async fn exchange(
-    stream: impl AsyncRead + AsyncWrite + Send + Unpin + 'static,
-    request: Request<Full<Bytes>>,
-) -> hyper::Result<HttpResponse> {
-    let (mut sender, connection) = http1::handshake(TokioIo::new(stream)).await?;
-    // This task transfers the bytes. It is aborted when the set is dropped, on return.
-    let mut connection_task = JoinSet::new();
-    connection_task.spawn(connection);
+/// An HTTP/1 connection. Dropping it closes it.
+pub(super) struct HttpConnection {
+    /// `HOST:PORT`.
+    server: String,
+    sender: http1::SendRequest<Full<Bytes>>,
+    /// Transfers the bytes.
+    _task: JoinSet<hyper::Result<()>>,
+}
 
-    let response = sender.send_request(request).await?;
-    let status = response.status().as_u16();
-    let body = response.into_body().collect().await?.to_bytes();
-    Ok(HttpResponse {
-        status,
-        body: String::from_utf8_lossy(&body).into_owned(),
-    })
+impl HttpConnection {
+    async fn over(
+        stream: impl AsyncRead + AsyncWrite + Send + Unpin + 'static,
+        server: &str,
+    ) -> Result<Self, HttpError> {
+        let handshake = http1::handshake(TokioIo::new(stream)).await;
+        let (sender, connection) = handshake.map_err(|source| HttpError::Exchange {
+            url: server.to_owned(),
+            source,
+        })?;
+        let mut task = JoinSet::new();
+        task.spawn(connection);
+        Ok(Self {
+            server: server.to_owned(),
+            sender,
+            _task: task,
+        })
+    }
+
+    pub(super) async fn request_until(
+        &mut self,
+        deadline: Instant,
+        method: Method,
+        path: &str,
+    ) -> Result<HttpResponse, HttpError> {
+        match timeout_at(deadline, self.request(method, path)).await {
+            Ok(result) => result,
+            Err(_elapsed) => Err(HttpError::ResponseTimeout {
+                url: format!("{}{path}", self.server),
+            }),
+        }
+    }
+
+    async fn request(&mut self, method: Method, path: &str) -> Result<HttpResponse, HttpError> {
+        let response = self.send(method, path).await?;
+        let result = HttpResponse::read(response).await;
+        result.map_err(|source| self.exchange_error(path, source))
+    }
+
+    /// Returns as soon as the response begins.
+    pub(super) async fn send(
+        &mut self,
+        method: Method,
+        path: &str,
+    ) -> Result<Response<Incoming>, HttpError> {
+        let request = build_request(method, &self.server, path)?;
+        let exchange = async {
+            self.sender.ready().await?;
+            self.sender.send_request(request).await
+        };
+        let result = exchange.await;
+        result.map_err(|source| self.exchange_error(path, source))
+    }
+
+    fn exchange_error(&self, path: &str, source: hyper::Error) -> HttpError {
+        HttpError::Exchange {
+            url: format!("{}{path}", self.server),
+            source,
+        }
+    }
+}
+
+fn build_request(method: Method, server: &str, path: &str) -> http::Result<Request<Full<Bytes>>> {
+    let (request, body) = match method {
+        Method::Get => (Request::get(path), String::new()),
+        Method::GetWithToken(token) => (
+            Request::get(path).header("authorization", format!("Bearer {token}")),
+            String::new(),
+        ),
+        // Kubernetes' server-side apply is a PATCH with a body in YAML, and JSON is valid YAML.
+        Method::Apply(json) => (
+            Request::patch(path).header("content-type", "application/apply-patch+yaml"),
+            json,
+        ),
+        Method::Post(json) => (
+            Request::post(path).header("content-type", "application/json"),
+            json,
+        ),
+        Method::Delete => (Request::delete(path), String::new()),
+    };
+    request.header("host", server).body(Full::from(body))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_error_has_its_status_and_message() {
+        for (status, body, expected) in [
+            (503, r#"{"message": "no leader"}"#, "503 no leader"),
+            (502, "<html>", "502"),
+        ] {
+            let body = body.to_owned();
+            assert_eq!(HttpResponse { status, body }.describe_error(), expected);
+        }
+    }
 }

@@ -46,12 +46,13 @@ mod virtual_address;
 pub use dry_run::dry_run_reply;
 pub use etcd::EtcdAccess;
 pub use etcd::MemberChange;
+pub use http_client::Method;
 pub use init_process::run_init_process;
 pub use inspect::take_snapshot;
 pub use inspect::{
-    InspectOptions, Probe, fingerprint_key, name_key_algorithm, parse_first_certificate,
+    ApiSurvey, InspectOptions, Probe, fingerprint_key, name_key_algorithm, parse_first_certificate,
 };
-pub use load::{LoadClient, LoadSpec};
+pub use load::{LoadClient, LoadSpec, WatchStart, WatchedKeys, WatcherSpec};
 pub use load_balancer::{BACKENDS_FILE, HealthCheck, run_load_balancer};
 pub use main_loop::serve;
 pub use name_server::{REFUSED_NAME_PREFIX, run_name_server};

@@ -10,15 +10,17 @@ use tokio::io::{AsyncWrite, AsyncWriteExt};
 use tokio::sync::mpsc;
 
 use super::etcd::{EtcdAccess, MemberChange};
-use super::inspect::{InspectOptions, Probe};
+use super::http_client::Method;
+use super::inspect::{ApiSurvey, InspectOptions, Probe};
 use super::kubeadm_watch::{ShimReport, UnseenKubeadm, Visit};
-use super::load::LoadSpec;
+use super::load::{LoadSpec, WatcherSpec};
 use super::proxy::{ApiServers, AuthorityFiles, CallFault};
 use joinder_model::event::failure::{ConnectionTarget, NodeFacts};
 use joinder_model::event::inspection::{AdvertisedUrl, Inspection, NeighbourView};
 use joinder_model::event::upstream::etcd::CallFailure;
 use joinder_model::event::{
-    ClientCall, EtcdMetrics, EtcdSample, FinalRead, KubeadmCall, Member, Notice, ResourceUsage,
+    ApiList, ClientCall, EtcdMetrics, EtcdSample, FinalRead, KubeadmCall, MarkerWrite, Member,
+    Notice, ResourceUsage, WatcherReport,
 };
 use joinder_system::clock::Stamp;
 use joinder_system::process::Pipe;
@@ -63,6 +65,10 @@ pub enum Call {
         /// For example `/readyz`.
         path: String,
     },
+    /// The same with any method.
+    ApiRequest { method: Method, path: String },
+    /// Lists each resource of the node's API server: [`CallResult::ApiSurvey`].
+    SurveyApi,
     /// Samples the member until cancelled: [`CallResult::Sample`] at each change and once a second.
     #[serde(rename = "watch")]
     SampleEtcd {
@@ -150,6 +156,16 @@ pub enum Call {
     RemoveFault { key: String },
     /// Calls etcd or the API server at a constant rate until cancelled: [`CallResult::ClientCall`] after each call.
     Load { load: LoadSpec },
+    /// Lists the clients' objects through the node's API server until cancelled: [`CallResult::Listed`] after each list.
+    ListRegularly { node: String, config_map: String },
+    /// Creates and deletes markers until cancelled: [`CallResult::MarkerWritten`] after each acknowledgement.
+    WriteMarkers {
+        config_map: String,
+        /// The number of the first one.
+        first: u64,
+    },
+    /// Watches the node's member or API server until cancelled: [`CallResult::WatcherReported`] every 2 s.
+    RunWatcher { watcher: WatcherSpec },
     /// Writes this many bytes to keys below `prefix`: [`CallResult::Done`].
     Preload {
         etcd: EtcdAccess,
@@ -244,6 +260,9 @@ pub enum CallResult {
         status: u16,
         body: String,
     },
+    ApiSurvey {
+        survey: ApiSurvey,
+    },
     /// A sample of the member.
     Sample {
         sample: EtcdSample,
@@ -316,6 +335,15 @@ pub enum CallResult {
     ClientCall {
         call: ClientCall,
     },
+    Listed {
+        list: ApiList,
+    },
+    MarkerWritten {
+        write: MarkerWrite,
+    },
+    WatcherReported {
+        report: WatcherReport,
+    },
     /// What etcd holds.
     #[serde(rename = "kept")]
     FinalRead {
@@ -370,10 +398,14 @@ impl CallResult {
             | Self::ProxiedCall { .. }
             | Self::ProxyConnectionFailed { .. }
             | Self::FaultApplied { .. }
-            | Self::ClientCall { .. } => false,
+            | Self::ClientCall { .. }
+            | Self::Listed { .. }
+            | Self::MarkerWritten { .. }
+            | Self::WatcherReported { .. } => false,
             Self::Hello { .. }
             | Self::Exited { .. }
             | Self::HttpResponse { .. }
+            | Self::ApiSurvey { .. }
             | Self::Members { .. }
             | Self::Refused { .. }
             | Self::Usage { .. }

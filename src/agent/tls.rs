@@ -51,6 +51,13 @@ pub(super) fn authenticated_client(
     Ok(config)
 }
 
+/// A client that trusts this CA, and presents no certificate.
+pub(super) fn client_without_certificate(ca: &[u8]) -> Result<ClientConfig, TlsError> {
+    Ok(ClientConfig::builder()
+        .with_root_certificates(trusted_roots(ca)?)
+        .with_no_client_auth())
+}
+
 /// A client without a certificate that accepts any server. Only for probes and health checks, which send no secret.
 pub(super) fn anonymous_client() -> ClientConfig {
     ClientConfig::builder()

@@ -7,6 +7,7 @@ mod agent_versions;
 #[path = "../common/assertions.rs"]
 mod assertions;
 mod clashes;
+mod client_answers;
 mod clock;
 mod commands;
 mod config_files;

@@ -269,8 +269,11 @@ fn no_invariant_passes_or_fails_without_evidence() {
         let expected = match invariant {
             // These two are about joinder's own work, and need nothing from the nodes.
             Invariant::Limits | Invariant::NothingLeft => Verdict::Pass,
-            // no kubeadm has failed, the workflow asks for no proxy, and no learner was seen
-            Invariant::Cause | Invariant::Endpoints | Invariant::Promoted => Verdict::NotApplicable,
+            // no kubeadm has failed, the workflow asks for no proxy, no learner was seen, and the record has no probe of the API servers
+            Invariant::Cause
+            | Invariant::Endpoints
+            | Invariant::Promoted
+            | Invariant::AnyApiServer => Verdict::NotApplicable,
             _ => Verdict::Inconclusive,
         };
         assert_eq!(judgement.verdict, expected, "{judgement:?}");

@@ -4,14 +4,14 @@ use std::time::Duration;
 
 use joinder_model::event::inspection::{FileContent, InspectedFile, Patch, PatchKind};
 use joinder_model::event::{Event, EventRecord, Inspection, Judgement, NotCollected, Verdict};
-use joinder_tasks::invariant::{Invariant, Invariants};
+use joinder_tasks::invariant::Invariant;
 use serde_json::json;
 
 use crate::inspections::{
     certificate, cluster_configuration, container, document, file, inspection, kubeconfig, probes,
     set_flag,
 };
-use crate::recording::{FIRST, JOINER, judge, recorded};
+use crate::recording::{FIRST, JOINER, invariants_of_recorded, judge, recorded};
 
 type Change = fn(&mut Inspection);
 
@@ -457,7 +457,7 @@ fn complaints(changes: &[Change]) -> Vec<Judgement> {
     for change in changes {
         change(inspection(&mut records, JOINER));
     }
-    judge(&Invariants::default(), &records)
+    judge(&invariants_of_recorded(), &records)
         .into_iter()
         .filter(|judgement| judgement.verdict > Verdict::Pass)
         .collect()
@@ -530,7 +530,7 @@ fn violations_in(
         }
     }
 
-    let mut judgements = judge(&Invariants::default(), &records);
+    let mut judgements = judge(&invariants_of_recorded(), &records);
     judgements.retain(|judgement| judgement.verdict > Verdict::Pass);
     judgements
 }
@@ -613,7 +613,7 @@ fn an_external_etcd_may_run_on_the_first_node() {
         );
     }
 
-    for judgement in judge(&Invariants::default(), &records) {
+    for judgement in judge(&invariants_of_recorded(), &records) {
         assert!(!judgement.actual.starts_with(JOINER), "{judgement:?}");
     }
 }
@@ -634,7 +634,7 @@ fn a_patch_that_kubeadm_has_applied_only_on_the_first_node_is_a_flaw() {
         );
     }
 
-    let failed = judge(&Invariants::default(), &records).remove(0);
+    let failed = judge(&invariants_of_recorded(), &records).remove(0);
 
     assert_eq!(failed.verdict, Verdict::Fail, "{failed:?}");
     assert!(

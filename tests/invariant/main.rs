@@ -12,18 +12,19 @@ mod violations;
 use std::path::Path;
 use std::time::Duration;
 
-use flate2::read::GzDecoder;
-use joinder_model::event::{EventRecord, Verdict};
+use joinder_model::event::Verdict;
 use joinder_model::state::RunState;
 use joinder_system::clock::Stamp;
 use joinder_tasks::invariant::{CaseSetup, Invariant, InvariantChecker, InvariantInfo, Invariants};
 
-use crate::recording::{judge, recorded};
+use crate::recording::{
+    ABOUT_ANSWERS, decompress, invariants_of_recorded, judge, recorded, recorded_with_clients,
+};
 use crate::violations::violate;
 
 #[test]
 fn all_that_could_be_seen_of_a_real_run_holds() {
-    let lines: Vec<String> = judge(&Invariants::default(), &recorded())
+    let lines: Vec<String> = judge(&invariants_of_recorded(), &recorded())
         .into_iter()
         .map(|judgement| {
             format!(
@@ -47,7 +48,11 @@ fn each_is_found_broken_when_just_that_is_changed() {
             off,
             ..Invariants::default()
         };
-        let mut records = recorded();
+        let mut records = if ABOUT_ANSWERS.contains(&invariant) {
+            recorded_with_clients()
+        } else {
+            recorded()
+        };
 
         let verdict_before = judge(&enabled, &records).remove(0).verdict;
 
@@ -80,12 +85,7 @@ fn each_is_found_broken_when_just_that_is_changed() {
 /// Samples of `lifecycle/power-off` on an overloaded machine. etcd's logs had one leader for each term.
 #[test]
 fn slow_elections_have_one_leader_each() {
-    let compressed: &[u8] = include_bytes!("../data/invariants/slow-elections.jsonl.gz");
-    let records: Vec<EventRecord> =
-        serde_json::Deserializer::from_reader(GzDecoder::new(compressed))
-            .into_iter()
-            .map(|record| record.expect("an event"))
-            .collect();
+    let records = decompress(include_bytes!("../data/invariants/slow-elections.jsonl.gz"));
     let mut enabled = Invariants {
         off: Invariant::ALL.into(),
         ..Invariants::default()

@@ -3,16 +3,24 @@
 use std::path::Path;
 use std::time::Duration;
 
+use flate2::read::GzDecoder;
 use joinder_model::event::{
     CallKind, CallOutcome, ClientCall, Event, EventRecord, FinalRead, Judgement, KubeadmCall,
     MemberMilestone,
 };
 use joinder_model::state::RunState;
 use joinder_system::clock::Stamp;
-use joinder_tasks::invariant::{CaseSetup, InvariantChecker, Invariants};
+use joinder_tasks::invariant::{CaseSetup, Invariant, InvariantChecker, Invariants};
 
 pub(crate) const FIRST: &str = "joinder-control-plane-1";
 pub(crate) const JOINER: &str = "joinder-control-plane-3";
+
+/// [`recorded`] has nothing for these.
+pub(crate) const ABOUT_ANSWERS: [Invariant; 3] = [
+    Invariant::FreshReads,
+    Invariant::CompleteWatches,
+    Invariant::AnyApiServer,
+];
 
 const WRITE_INTERVAL: Duration = Duration::from_millis(50);
 
@@ -26,6 +34,23 @@ pub(crate) fn recorded() -> Vec<EventRecord> {
         .collect();
     assert!(records.len() > 100, "{} events", records.len());
     add_calls(records)
+}
+
+pub(crate) fn invariants_of_recorded() -> Invariants {
+    Invariants {
+        off: ABOUT_ANSWERS.into(),
+        ..Invariants::default()
+    }
+}
+
+/// A run of `join/first` with `--fast`, whose real clients have also listed and watched.
+pub(crate) fn recorded_with_clients() -> Vec<EventRecord> {
+    decompress(include_bytes!("../data/invariants/clients.jsonl.gz"))
+}
+
+pub(crate) fn decompress(record: &[u8]) -> Vec<EventRecord> {
+    let events = serde_json::Deserializer::from_reader(GzDecoder::new(record)).into_iter();
+    events.map(|event| event.expect("an event")).collect()
 }
 
 /// Feeds the events to the enabled invariants, and returns their judgements. Violations come first.

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use joinder_model::event::{
-    CallOutcome, EtcdSample, Event, EventRecord, Member, MemberId, MemberMilestone, MemberStatus,
-    Notice, Operation, Outcome, ProbeFailure, ProcessEnd,
+    CallOutcome, Change, EtcdSample, Event, EventRecord, Member, MemberId, MemberMilestone,
+    MemberStatus, Notice, Operation, Outcome, ProbeFailure, ProcessEnd, WatchStep,
 };
 use joinder_tasks::invariant::Invariant;
 
@@ -54,6 +54,8 @@ pub(crate) fn violate(invariant: Invariant, records: &mut Vec<EventRecord>) {
         }
         Invariant::NoEtcdCrash => kill_joiners_etcd(records),
         Invariant::WritesKept => lose_all_writes(records),
+        Invariant::FreshReads => freeze_joiners_lists(records),
+        Invariant::CompleteWatches => drop_joiners_deletions(records),
         Invariant::LearnerFirst => add_as_voters(records),
         Invariant::Promoted => never_promote(records),
         Invariant::SameManifests
@@ -77,6 +79,7 @@ pub(crate) fn violate(invariant: Invariant, records: &mut Vec<EventRecord>) {
         | Invariant::PodLogs
         | Invariant::Leases
         | Invariant::NoCrashLoop
+        | Invariant::AnyApiServer
         | Invariant::AliveAtEnd => fail_probe(invariant, records),
         // Each sample has a new term, which makes more elections than joins can explain.
         Invariant::StableLeader => {
@@ -290,6 +293,30 @@ fn fail_probe(failing: Invariant, records: &mut [EventRecord]) {
             && *invariant == failing.check_id()
         {
             *result = Err(ProbeFailure::broken("no response"));
+        }
+    }
+}
+
+fn freeze_joiners_lists(records: &mut [EventRecord]) {
+    let mut first = None;
+    for record in records {
+        if let Event::Listed { list } = &mut record.event
+            && list.node == JOINER
+            && let Ok(objects) = &mut list.result
+        {
+            *objects = first.get_or_insert(objects.clone()).clone();
+        }
+    }
+}
+
+fn drop_joiners_deletions(records: &mut [EventRecord]) {
+    for record in records {
+        if let Event::WatcherReported { report } = &mut record.event
+            && report.watcher.node == JOINER
+        {
+            let is_deletion =
+                |step: &WatchStep| matches!(step, WatchStep::Event(_, Change::Deleted(_)));
+            report.steps.retain(|step| !is_deletion(step));
         }
     }
 }

@@ -6,6 +6,7 @@ use std::fmt;
 use std::path::Path;
 
 use joinder_tasks::expect::{Affected, Build, Builds, KnownBad};
+use joinder_tasks::invariant::has_watch_bug;
 use joinder_tasks::kinder::plan_workflow_file;
 use joinder_tasks::plan::{Plan, PlanOptions, Step};
 
@@ -22,6 +23,8 @@ const KINDS: [&str; 4] = ["regression", "open", "by-design", "guard"];
 struct Bug {
     name: String,
     kind: String,
+    /// What follows the kind in its line.
+    report: String,
     /// The file's line `# good: VAR VERSION, …`, without its key. `scripts/verify bugs` reads it too.
     good: Option<String>,
     /// The same for `# bad:`.
@@ -100,6 +103,7 @@ fn read_bug(path: &Path) -> Bug {
     Bug {
         name,
         kind: kind.to_owned(),
+        report: comment_value(&text, kind).unwrap_or_default(),
         good,
         bad,
         versions,
@@ -196,7 +200,10 @@ fn known_bad_means_just_the_bad_versions() {
                     .filter(|entry| applies_to(entry, kubeadm, etcd))
                     .collect();
 
-                assert_eq!(applying.is_empty(), stated.is_good, "{case}");
+                let is_known_to_invariant =
+                    etcd.is_some_and(|etcd| has_watch_bug(etcd, &bug.report));
+                let is_known = !applying.is_empty() || is_known_to_invariant;
+                assert_eq!(is_known, !stated.is_good, "{case}");
                 for entry in applying {
                     assert!(entry.strict, "{case} is not exact");
                     assert!(entry.fails.error.is_some(), "{case} is not exact");

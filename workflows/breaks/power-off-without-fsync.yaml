@@ -17,6 +17,8 @@ tasks:
 - name: power failure
   timeout: 5m
   wait: {time: 3s}
+  # with the writes, the clients' view of them breaks
+  breaks: {nodes: cp1, harm: [stale-reads, broken-watch]}
   faults:
   - {id: dark, on: {after: 2s}, do: {powerOff: {}}}
   expect:

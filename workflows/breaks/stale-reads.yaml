@@ -18,6 +18,8 @@ tasks:
     staleReads: {max: 0, over: run}
 - name: put an old value back
   timeout: 3m
+  # this excuses the invariant `fresh-reads`, and not the expectation
+  breaks: {nodes: cp1, harm: [stale-reads]}
   exec:
     nodes: first
     script: |

@@ -22,7 +22,7 @@ invariants: {off: [one-leader]}
 knownBad:
 - kubeadm: {"1.35": ">=1.35.11", "1.36": ">=1.36.7", "1.37": ">=1.37.3", "1.38": ">=1.38.0"}
   issue: kubernetes/kubernetes#143087
-  fails: {step: the third returns, error: acknowledged writes are gone, damage: [lost-writes]}
+  fails: {step: the third returns, error: acknowledged writes are gone, damage: [lost-writes, stale-reads, broken-watch]}
 tasks:
 - name: init
   timeout: 4m

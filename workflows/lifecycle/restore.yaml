@@ -1,12 +1,16 @@
 # yaml-language-server: $schema=../../schema/workflow.v2.json
 # The procedure of Kubernetes' documentation: all members get the data of the same backup. Then the cluster must do what a cluster does:
 # run pods, and accept another control plane.
+# Without the bump, all that works too, because the step restarts Kubernetes' own clients. But joinder's watchers outlive the restore, as an
+# operator's would: they get no error, and miss events (kubernetes/kubernetes#118501).
 version: 2
 summary: etcd is restored from a backup on all control planes, and the cluster goes on
 matrix: {bumpRevision: ["true", "false"]}
 cluster:
   name: restore
   controlPlanes: 4
+invariants:
+  violated: ['{{ if eq .vars.bumpRevision "false" }}complete-watches{{ end }}']
 tasks:
 - name: init
   timeout: 4m

@@ -7,6 +7,7 @@ mod keys;
 mod member_client;
 mod members;
 mod metrics;
+mod watch;
 
 pub(super) use call_error::EtcdError;
 pub use credentials::EtcdAccess;

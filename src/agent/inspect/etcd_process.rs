@@ -49,6 +49,16 @@ impl EtcdProcess {
             .ok_or_else(|| InspectError::missing("an open database or log of etcd"))
     }
 
+    /// Finds its database or a write-ahead log that has been deleted. The kernel marks the path of such an open file.
+    pub(super) fn find_deleted_data(&self) -> Result<Option<String>, InspectError> {
+        let open_files = self.open_files()?;
+        let mut paths = open_files.iter().map(|path| path.display().to_string());
+        Ok(paths.find(|marked| {
+            let path = marked.strip_suffix(" (deleted)").map(Path::new);
+            path.is_some_and(|path| path.ends_with("snap/db") || is_write_ahead_log(path))
+        }))
+    }
+
     /// Tests on each socket on which etcd listens whether it serves a client that has no certificate.
     pub(super) async fn probe_listeners(&self) -> Result<Vec<Listener>, InspectError> {
         let addresses = self.listening_addresses()?;

@@ -4,6 +4,7 @@
 
 mod advertised_urls;
 mod api_objects;
+mod api_survey;
 mod certificate;
 mod component_logs;
 mod control_plane;
@@ -20,6 +21,8 @@ mod retry;
 mod single_probe;
 
 pub(super) use advertised_urls::reach_neighbour;
+pub use api_survey::ApiSurvey;
+pub(super) use api_survey::survey_api;
 pub use certificate::{fingerprint_key, name_key_algorithm, parse_first_certificate};
 pub use control_plane::InspectOptions;
 pub(super) use control_plane::inspect_node;

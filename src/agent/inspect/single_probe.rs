@@ -8,6 +8,7 @@ use thiserror::Error;
 use tokio::net::TcpStream;
 
 use super::control_plane::connect_to_etcd;
+use super::etcd_process::EtcdProcess;
 use super::{InspectError, api_objects};
 use crate::etcd::{EtcdAccess, EtcdError};
 use crate::http_client::ApiClient;
@@ -24,6 +25,8 @@ pub enum Probe {
     EtcdQuorum { etcd: EtcdAccess },
     /// A write through the cluster's endpoint, with the `admin.conf` of this node.
     ApiWrite { node: String },
+    /// Whether the database and the log that etcd has open still exist.
+    EtcdFiles,
     /// A TCP connection.
     Connect { address: SocketAddr },
     /// A DNS query for a fully qualified name.
@@ -43,6 +46,8 @@ pub(crate) enum ProbeError {
         actual: Vec<IpAddr>,
         expected: IpAddr,
     },
+    #[error("etcd still uses {0}")]
+    DeletedFile(String),
     #[error(transparent)]
     Connect(#[from] std::io::Error),
     #[error(transparent)]
@@ -60,6 +65,11 @@ impl Probe {
                 connect_to_etcd(&etcd).await?.linearizable_members().await?;
             }
             Self::ApiWrite { node } => api_objects::write_probe(ApiClient::ADMIN, &node).await?,
+            Self::EtcdFiles => {
+                if let Some(path) = EtcdProcess::find()?.find_deleted_data()? {
+                    return Err(ProbeError::DeletedFile(path));
+                }
+            }
             Self::Connect { address } => {
                 timeout(SERVICE_TIMEOUT, TcpStream::connect(address)).await??;
             }

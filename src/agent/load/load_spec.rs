@@ -5,6 +5,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use crate::etcd::EtcdAccess;
+use joinder_model::event::WatcherId;
 
 /// One client's calls.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -41,4 +42,31 @@ pub enum LoadClient {
     ApiWriter { config_map: String },
     /// Reads that number.
     ApiReader { config_map: String },
+}
+
+/// One watcher: what it watches, and from where on.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct WatcherSpec {
+    pub id: WatcherId,
+    pub keys: WatchedKeys,
+    pub start: WatchStart,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum WatchedKeys {
+    /// The registers below `prefix`.
+    Registers { etcd: EtcdAccess, prefix: String },
+    /// The register with this name, and its markers.
+    ConfigMaps { config_map: String },
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum WatchStart {
+    List,
+    /// After a revision that another client has reached.
+    TakeOver(u64),
+    /// After the revision that this watcher has reported last.
+    Resume(u64),
 }

@@ -14,15 +14,13 @@ use super::finished_call::FinishedCall;
 use super::load_spec::{LoadClient, LoadSpec};
 use super::member_connection::MemberConnection;
 use crate::protocol::{CallResult, Responder};
-use joinder_model::event::write_ids::{self, MAX_CALLS_IN_FLIGHT};
+use joinder_model::event::write_ids::{self, API_REGISTER_KEY, MAX_CALLS_IN_FLIGHT};
 use joinder_model::event::{CallKind, ClientCall};
 use joinder_system::clock::Stamp;
 
 /// The last free slots for open calls are used slowly, so that there are still new calls while all others hang.
 const RESERVED_SLOTS: usize = 8;
 const RESERVED_SLOT_INTERVAL: Duration = Duration::from_millis(250);
-/// The key that calls to the API server are reported with.
-const CONFIG_MAP_KEY: &str = "config-map";
 
 /// Runs one of joinder's test clients forever. At each interval it starts a numbered call to etcd or the API server,
 /// unless too many earlier calls are still open. Each call is reported to the host when it ends.
@@ -209,11 +207,11 @@ impl Caller {
             }
             Role::ApiWriter(config_map) => {
                 let finished = config_map.write(call_number).await;
-                Operation::write(CONFIG_MAP_KEY.into(), call_number, finished)
+                Operation::write(API_REGISTER_KEY.into(), call_number, finished)
             }
             Role::ApiReader(config_map) => {
                 let finished = config_map.read().await;
-                Operation::read(CONFIG_MAP_KEY.into(), finished)
+                Operation::read(API_REGISTER_KEY.into(), finished)
             }
         }
     }

@@ -1,4 +1,4 @@
-//! joinder's writer and reader of the API server. They run in one control-plane node, and move to another when that one stops or is cut off from etcd.
+//! The clients that go through the cluster's endpoint. They run in one control-plane node, and move to another when that one stops or is cut off from etcd.
 
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -7,21 +7,22 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 
-use super::client_supervisor::{ClientContext, RESTART_DELAY, Voters};
+use super::client_context::{ClientContext, PLACEMENT_INTERVAL, RESTART_DELAY};
 use super::data_hashes::SharedNodes;
 use crate::agent_client::AgentError;
-use crate::node::{Node, Role};
-use joinder_agent::{LoadClient, LoadSpec};
+use crate::node::Node;
+use joinder_agent::{Call, LoadClient, LoadSpec};
 use joinder_model::event::ClientCall;
 use joinder_model::state::ClusterState;
 use joinder_system::clock::Stamp;
 use joinder_system::lock;
 
-const PLACEMENT_INTERVAL: Duration = Duration::from_millis(200);
 /// A call to the API server has ended after this time.
 const DRAIN_TIME: Duration = Duration::from_secs(4);
 /// A node without a sample for this long may be frozen.
 const MAX_SAMPLE_AGE: Duration = Duration::from_millis(2500);
+/// Enough for three weeks.
+const MARKERS_PER_PLACEMENT: u64 = 1_000_000;
 /// Stands for the called node of a client that goes through the cluster's endpoint.
 const ANY_NODE: &str = "";
 
@@ -74,6 +75,7 @@ pub(super) async fn supervise_api_clients(
         nodes,
         context,
         current: None,
+        placement_count: 0,
         tasks: JoinSet::new(),
     };
     while !stop.is_cancelled() {
@@ -88,6 +90,7 @@ struct Supervisor {
     nodes: SharedNodes,
     context: ClientContext,
     current: Option<Placement>,
+    placement_count: u64,
     tasks: JoinSet<Option<EndedClients>>,
 }
 
@@ -118,7 +121,6 @@ impl Supervisor {
 
     /// The clients stay where they are unless another node is fitter.
     fn choose_node(&self) -> Option<Arc<Node>> {
-        let voters = self.context.voters.borrow().clone();
         let nodes: Vec<Arc<Node>> = lock(&self.nodes).values().cloned().collect();
         let is_current = |node: &Arc<Node>| {
             let current = self.current.as_ref();
@@ -128,24 +130,13 @@ impl Supervisor {
         self.context.events.read_state(|state| {
             let candidates = nodes
                 .into_iter()
-                .filter(|node| self.has_credentials(node, &voters, &state.cluster));
+                .filter(|node| self.context.has_api_server(node, &state.cluster));
             // Of equal nodes, this takes the first by name.
             candidates.rev().max_by_key(|node| {
                 let fitness = Fitness::of_node(&node.name, &state.cluster);
                 (fitness, is_current(node))
             })
         })
-    }
-
-    /// Whether kubeadm has given the node an `admin.conf`.
-    fn has_credentials(&self, node: &Node, voters: &Voters, state: &ClusterState) -> bool {
-        if node.role != Role::ControlPlane || voters.is_empty() {
-            return false;
-        }
-        match &self.context.settings.first_node_of_external_etcd {
-            None => voters.contains(&node.name),
-            Some(first) => state.is_set_up(&node.name).unwrap_or(*first == node.name),
-        }
     }
 
     /// Lets the current clients finish their open calls, which may be the ones that fail. Returns how many numbers their writer can use
@@ -168,6 +159,8 @@ impl Supervisor {
         let [mut writer, reader] = self.client_specs();
         writer.first_number += skipped_numbers;
 
+        let markers = self.next_marker_writer();
+
         let context = self.context.clone();
         let replaced_at = Arc::new(OnceLock::new());
         let placement = Placement {
@@ -182,10 +175,12 @@ impl Supervisor {
             let is_reported =
                 |call: &ClientCall| replaced_at.get().is_none_or(|time| call.began < *time);
             let agent = node.agent();
+            let run = |client| context.publish_reports(&agent, client, &is_reported);
             let result = tokio::select! {
                 () = stop.cancelled() => return None,
-                result = context.run_client(&agent, writer, &is_reported) => result,
-                result = context.run_client(&agent, reader, &is_reported) => result,
+                result = run(Call::Load { load: writer }) => result,
+                result = run(Call::Load { load: reader }) => result,
+                result = run(markers) => result,
             };
             stop.cancel();
             Some(EndedClients { node, result })
@@ -193,10 +188,20 @@ impl Supervisor {
         placement
     }
 
+    /// Each has its own range of numbers, because its predecessor goes on for a moment, and nobody knows how far that has counted.
+    fn next_marker_writer(&mut self) -> Call {
+        let first = self.placement_count * MARKERS_PER_PLACEMENT + 1;
+        self.placement_count += 1;
+        Call::WriteMarkers {
+            config_map: self.context.settings.config_map(),
+            first,
+        }
+    }
+
     /// One client writes a `ConfigMap`, and one reads it. Both run at the rate of readers.
     fn client_specs(&self) -> [LoadSpec; 2] {
         let context = &self.context;
-        let config_map = format!("joinder-{}", context.settings.run_id);
+        let config_map = context.settings.config_map();
         let rate = context.settings.reads_per_second;
 
         let writer = LoadClient::ApiWriter {

@@ -12,9 +12,8 @@ use tokio_util::sync::CancellationToken;
 
 use super::agent_restart::wait_for_new_agent;
 use super::api_clients::supervise_api_clients;
-use super::client_supervisor::{
-    ClientContext, LoadSettings, Voters, supervise_clients, track_voters,
-};
+use super::client_context::{ClientContext, LoadSettings, Voters};
+use super::client_supervisor::{supervise_clients, track_voters};
 use super::data_hashes::{self, SharedNodes, publish_notice};
 use crate::agent_client::{Agent, AgentError};
 use crate::node::Node;
@@ -158,22 +157,12 @@ impl Observer {
         async move { data_hashes::publish_hashes(&nodes, &events).await }
     }
 
-    /// Starts joinder's own etcd and API clients.
+    /// Starts joinder's own clients of etcd and of the API servers, also for nodes that are added later.
     pub fn start_clients(&mut self, settings: LoadSettings) {
         if self.clients.is_some() {
             return;
         }
 
-        self.start_member_clients(settings);
-        if let Some(context) = self.clients.clone() {
-            let nodes = self.shared_nodes.clone();
-            self.tasks
-                .spawn(supervise_api_clients(nodes, context, self.stop.clone()));
-        }
-    }
-
-    /// Starts only the clients of etcd. They run in each node while its member is a voter, also in nodes that are added later.
-    pub(crate) fn start_member_clients(&mut self, settings: LoadSettings) {
         let (sender, voters) = watch::channel(Voters::new());
         self.tasks.spawn(track_voters(
             self.events.clone(),
@@ -197,6 +186,11 @@ impl Observer {
                 ));
             }
         }
+        self.tasks.spawn(supervise_api_clients(
+            self.shared_nodes.clone(),
+            context.clone(),
+            self.stop.clone(),
+        ));
         self.clients = Some(context);
     }
 

@@ -45,7 +45,7 @@ impl<'a> WatchedCluster<'a> {
         let run_of_clients = load.as_ref().map(|load| load.run_id.clone());
         let mut observer = Observer::start_for_watched_cluster(events);
         if let Some(load) = load {
-            observer.start_member_clients(load);
+            observer.start_clients(load);
         }
 
         Self {

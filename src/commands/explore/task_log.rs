@@ -14,6 +14,13 @@ use joinder_tasks::invariant::Invariant;
 use joinder_tasks::plan::Plan;
 
 const MAX_WARNINGS: usize = 50;
+/// Like damage, their violations are only reported when their task has long ended.
+const JUDGED_AT_END: [Invariant; 4] = [
+    Invariant::NoEtcdCrash,
+    Invariant::FreshReads,
+    Invariant::CompleteWatches,
+    Invariant::AnyApiServer,
+];
 
 #[derive(Clone, Debug)]
 pub(super) struct NodeCall {
@@ -193,8 +200,10 @@ fn belongs_to_task(judgement: &Judgement) -> bool {
 fn reports_damage_of_run(judgement: &Judgement) -> bool {
     matches!(judgement.name, CheckId::Invariant { .. })
         && judgement.verdict == Verdict::Fail
-        // A crash is only reported when its task has long ended, too.
-        && (judgement.damage().is_some() || judgement.name == Invariant::NoEtcdCrash.check_id())
+        && (judgement.damage().is_some()
+            || JUDGED_AT_END
+                .iter()
+                .any(|late| judgement.name == late.check_id()))
 }
 
 fn is_inconclusive_invariant(judgement: &Judgement) -> bool {

@@ -17,7 +17,8 @@ use joinder_system::clock::human_duration;
 use joinder_system::stop::Stop;
 use joinder_tasks::expect::RECOVERY_TIME;
 use joinder_tasks::invariant::{
-    Prober, ReadBack, probe_cluster_at_end, probe_ready_cluster, probe_writes,
+    ApiProbe, Prober, ReadBack, probe_api_servers, probe_cluster_at_end, probe_members_at_end,
+    probe_ready_cluster, probe_writes, wait_for_watchers,
 };
 use joinder_tasks::plan::{Plan, Step, Task};
 use joinder_tasks::step::{self, CaseContext, StepError};
@@ -200,8 +201,8 @@ impl TaskSequence<'_> {
         }
     }
 
-    /// Tries whether the cluster is alive, and reads its writes back. After a failed task, even by a known bug, it need not be alive,
-    /// unless that task is an installer.
+    /// Tries whether the cluster is alive and gives right answers, and reads its writes back. After a failed task, even by a known bug,
+    /// it need not be alive, unless that task is an installer.
     async fn judge_end_of_cluster(&mut self, context: &CaseContext) {
         let Some(cluster) = context.cluster.as_ref().filter(|_| !self.has_judged_end) else {
             return;
@@ -222,6 +223,15 @@ impl TaskSequence<'_> {
             _ => RECOVERY_TIME.saturating_sub(began.elapsed()),
         };
         self.read_back(ReadBack::AtEnd { limit }, context).await;
+        tokio::join!(
+            Box::pin(probe_api_servers(
+                self.prober(context),
+                cluster,
+                ApiProbe::AlsoAllResources
+            )),
+            Box::pin(probe_members_at_end(self.prober(context), cluster, failure)),
+            wait_for_watchers(self.prober(context)),
+        );
         self.notice_violation(context).await;
 
         // Not every violation ends the tasks.

@@ -4,11 +4,23 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-/// A server that kubeadm calls.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+/// A server that kubeadm or one of joinder's clients calls.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
 pub enum Server {
     Etcd,
     ApiServer,
+}
+
+impl Server {
+    /// Names the one on this node. Without a node, it is whichever the cluster's endpoint has chosen.
+    pub fn on_node(self, node: &str) -> String {
+        match self {
+            Self::Etcd => format!("etcd on {node}"),
+            Self::ApiServer if node.is_empty() => "an API server behind the endpoint".to_owned(),
+            Self::ApiServer => format!("the API server of {node}"),
+        }
+    }
 }
 
 /// As it is called in a sentence.

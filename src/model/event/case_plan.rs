@@ -57,7 +57,8 @@ pub struct CasePlan {
     /// may as well have had nothing to judge.
     #[serde(default)]
     pub requires_evidence: bool,
-    /// Whether its steps and faults publish their intents, and its nodes report how etcd ends. Not in records before joinder 0.8.
+    /// Whether its steps and faults publish their intents, its nodes report how etcd ends, and its clients list and watch. Not in
+    /// records before joinder 0.8.
     #[serde(default)]
     pub has_intents: bool,
     /// The cluster that its commands create, if joinder watches one.

@@ -4,6 +4,8 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+use super::Server;
+use super::write_ids::UniqueKey;
 use joinder_system::clock::Stamp;
 
 /// The client that reads everything back for `lostWrites` and `staleReads`.
@@ -36,6 +38,21 @@ impl ClientCall {
     /// Whether it went through the load balancer to an API server, and not to an etcd member.
     pub fn is_through_api_server(&self) -> bool {
         self.node.is_empty()
+    }
+
+    pub fn server(&self) -> Server {
+        if self.is_through_api_server() {
+            Server::ApiServer
+        } else {
+            Server::Etcd
+        }
+    }
+
+    /// The value, if this is an acknowledged write to a register.
+    pub fn value_written_to_register(&self) -> Option<u64> {
+        let is_acknowledged = self.kind == CallKind::Write && self.outcome == CallOutcome::Ok;
+        self.value
+            .filter(|_| is_acknowledged && UniqueKey::parse(&self.key).is_none())
     }
 }
 

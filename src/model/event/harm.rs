@@ -36,6 +36,10 @@ string_enum! {
         FailedKubeadm = "failed-kubeadm",
         /// A learner has never started.
         UnstartedLearner = "unstarted-learner",
+        /// The node's member or API server answers a read or a list with an old state.
+        StaleReads = "stale-reads",
+        /// A watch of the node's member or API server misses or repeats events.
+        BrokenWatch = "broken-watch",
     }
 }
 

@@ -3,6 +3,7 @@
 //! All output is made from events. Users store them, so a key or tag never changes with the name in Rust.
 
 mod agent_notice;
+mod api_list;
 mod call_name;
 mod case_plan;
 mod check_id;
@@ -33,9 +34,11 @@ pub mod snapshot;
 mod types;
 pub mod upstream;
 mod verdict;
+mod watcher_report;
 pub mod write_ids;
 
 pub use agent_notice::Notice;
+pub use api_list::{ApiList, ListedObjects, MarkerAction, MarkerWrite};
 pub use call_name::{ApiRequest, CallName, Server};
 pub use case_plan::CasePlan;
 pub use case_plan::FAST_MODE_SUMMARY;
@@ -67,6 +70,7 @@ pub use types::{Event, EventRecord, MemberMilestone};
 pub use upstream::etcd::EtcdLogMessage;
 pub use verdict::StepFailure;
 pub use verdict::{Judgement, Outcome, Verdict};
+pub use watcher_report::{Change, WatchStep, WatcherId, WatcherReport};
 
 /// Version of the event stream's format, in its first event. Increased when readers have to change.
 pub const EVENT_FORMAT: u32 = 4;

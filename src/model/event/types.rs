@@ -8,10 +8,11 @@ use serde::{Deserialize, Serialize};
 use super::failure::{FailureFacts, InstallerMistake, UnavailableComponent};
 use super::upstream::kubeadm_args::KubeadmArgs;
 use super::{
-    CasePlan, CheckId, ClientCall, Collected, ConfigAdaptation, EtcdMetrics, EtcdSample, Evidence,
-    FaultStatus, FinalRead, Harm, Inspection, IntentSource, Judgement, KubeadmCall, MemberId,
-    NodeChange, Notice, Operation, Outcome, ProbeResult, RefusedTraffic, ResourceUsage, Role,
-    SavedLogs, SpanKind, TaskPlan, ThrottlingQuota, WatchNotice,
+    ApiList, CasePlan, CheckId, ClientCall, Collected, ConfigAdaptation, EtcdMetrics, EtcdSample,
+    Evidence, FaultStatus, FinalRead, Harm, Inspection, IntentSource, Judgement, KubeadmCall,
+    MarkerWrite, MemberId, NodeChange, Notice, Operation, Outcome, ProbeResult, RefusedTraffic,
+    ResourceUsage, Role, SavedLogs, SpanKind, TaskPlan, ThrottlingQuota, WatchNotice,
+    WatcherReport,
 };
 use joinder_system::clock::Stamp;
 
@@ -343,6 +344,16 @@ pub enum Event {
     #[serde(rename = "called")]
     ClientCallFinished {
         call: ClientCall,
+    },
+    /// An API server was asked for a list of joinder's objects.
+    Listed {
+        list: ApiList,
+    },
+    MarkerWritten {
+        write: MarkerWrite,
+    },
+    WatcherReported {
+        report: WatcherReport,
     },
     /// A fault changed its state.
     #[serde(rename = "fault")]

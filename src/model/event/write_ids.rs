@@ -12,7 +12,9 @@ pub const MAX_CALLS_IN_FLIGHT: u64 = 64;
 /// Number of writers that a register's values can distinguish; a cluster has far fewer nodes.
 const MAX_WRITERS: u64 = 1_000;
 
-const REGISTER_PREFIX: &str = "register/";
+/// The key with which calls to the register in the API, a `ConfigMap`, are reported.
+pub const API_REGISTER_KEY: &str = "config-map";
+pub const REGISTER_PREFIX: &str = "register/";
 const UNIQUE_KEY_PREFIX: &str = "own/";
 
 #[derive(Clone, Debug, PartialEq, Eq)]

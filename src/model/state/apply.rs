@@ -25,6 +25,7 @@ impl ClusterState {
         self.now = entry.time;
         if entry.event.begins_cluster() {
             self.forget_leader();
+            self.client_history.reads.restart(self.now);
         }
 
         self.apply_cluster_event(entry);
@@ -34,6 +35,7 @@ impl ClusterState {
         self.track_intents(entry);
         self.track_member_damage(entry);
         self.track_coverage(entry);
+        self.track_watchers(entry);
         if let Event::EtcdSampled { node, .. } = &entry.event {
             self.track_split(node);
         }
@@ -64,7 +66,10 @@ impl ClusterState {
     /// Applies an event that concerns the cluster as a whole; other events are ignored.
     fn apply_cluster_event(&mut self, entry: &EventRecord) {
         match &entry.event {
-            Event::CaseStarted { plan, .. } => self.timeout_factor = plan.patience,
+            Event::CaseStarted { plan, .. } => {
+                self.timeout_factor = plan.patience;
+                self.client_history.lacks_watchers = !plan.has_intents;
+            }
             Event::OperationFinished {
                 operation,
                 target,
@@ -79,6 +84,10 @@ impl ClusterState {
                 self.first_control_plane = Some(Arc::new(inspection.clone()));
             }
             Event::ClientCallFinished { call } => self.record_client_call(entry.seq, call),
+            Event::Listed { list } => self.record_list(entry.seq, list),
+            Event::MarkerWritten { write } => {
+                self.client_history.reads.record_marker(entry.seq, write);
+            }
             Event::FaultChanged {
                 task_index,
                 id,

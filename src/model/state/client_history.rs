@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use super::bounded_queue::push_bounded;
+use super::read_checker::ReadChecker;
 use crate::event::write_ids::{self, UniqueKey};
 use crate::event::{CallKind, CallOutcome, ClientCall};
 use joinder_system::clock::Stamp;
@@ -168,6 +169,9 @@ pub struct ClientHistory {
     pub unique_writes: BTreeMap<String, Vec<AcknowledgedWrite>>,
     /// By key.
     pub registers: BTreeMap<String, RegisterHistory>,
+    pub reads: ReadChecker,
+    /// Whether it is from an old record, whose clients neither list nor watch.
+    pub lacks_watchers: bool,
     pub failed_calls: VecDeque<FailedCall>,
     highest_writes: BTreeMap<Writer, HighestWrite>,
     /// When writes were last discarded on purpose.
@@ -192,6 +196,7 @@ impl ClientHistory {
         } else {
             self.record_register_call(seq, call);
         }
+        self.reads.record_call(seq, call);
     }
 
     /// Whether `failed_calls` has dropped calls that ended after `time`.
@@ -202,6 +207,7 @@ impl ClientHistory {
     /// Forgets the calls to the registers, which can hold any of their older values once writes have been discarded.
     pub(super) fn restart_registers(&mut self, now: Stamp) {
         self.registers_restarted = Some(now);
+        self.reads.restart(now);
         for register in self.registers.values_mut() {
             *register = RegisterHistory {
                 calls: VecDeque::new(),

@@ -11,9 +11,10 @@ use super::join_tracker::JoinTracker;
 use super::kubeadm_run::UnseenKubeadm;
 use super::measurements::Measurements;
 use super::split::{Split, SplitEvidence};
+use super::watcher_positions::WatcherPositions;
 use super::{
-    ClientHistory, ClientStats, FaultLog, Intents, MemberHistory, NodeState, Observation,
-    OperationRecord, StableValue,
+    ClientHistory, ClientStats, FaultLog, Intents, ListPeriod, MemberHistory, NodeState,
+    Observation, OperationRecord, StableValue,
 };
 use crate::event::{
     Collected, EtcdSample, Inspection, Member, MemberId, MemberMilestone, MemberStatus, Operation,
@@ -130,6 +131,9 @@ pub struct ClusterState {
     pub client_history: ClientHistory,
     /// Each of joinder's own clients, by name.
     pub clients: BTreeMap<String, ClientStats>,
+    /// By the node of the API server.
+    pub list_periods: BTreeMap<String, Vec<ListPeriod>>,
+    pub watchers: WatcherPositions,
     pub etcd_write_gap: LongestWriteGap,
     pub api_write_gap: LongestWriteGap,
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use super::{ClusterState, MemberHistory, OpenTimeRange};
 use crate::event::{
     CallKind, ClientCall, Event, EventRecord, FINAL_READER_NAME, MemberMilestone, NodeChange,
-    Operation,
+    Operation, Role, Server,
 };
 use joinder_system::clock::{Stamp, human_duration};
 use joinder_system::time_range::TimeRange;
@@ -16,19 +16,14 @@ pub const MAX_TIME_WITHOUT_WRITE: Duration = Duration::from_secs(3);
 /// For the sampler and the clients of one node. A sample of a member that hangs takes seconds, and a busy machine adds more.
 const MAX_SILENCE_OF_NODE: Duration = Duration::from_secs(10);
 
-/// Where a client sends its calls.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum CallTarget {
-    Etcd,
-    ApiServer,
-}
-
 /// One who reports regularly.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Reporter {
     Sampler { node: String },
     EtcdWriter { node: String },
     EtcdReader { node: String },
+    Watcher { server: Server, node: String },
+    ApiLister { node: String },
     AnyEtcdWriter,
     ApiWriter,
 }
@@ -46,6 +41,10 @@ impl Silence {
             Reporter::Sampler { node } => format!("{node} was not sampled"),
             Reporter::EtcdWriter { node } => format!("no client wrote to etcd on {node}"),
             Reporter::EtcdReader { node } => format!("no client read from etcd on {node}"),
+            Reporter::Watcher { server, node } => {
+                format!("no client watched {}", server.on_node(node))
+            }
+            Reporter::ApiLister { node } => format!("no client listed the API server of {node}"),
             Reporter::AnyEtcdWriter => "no client wrote to etcd".to_owned(),
             Reporter::ApiWriter => "no client wrote to the API server".to_owned(),
         };
@@ -128,6 +127,18 @@ impl ClusterState {
             Event::ClientCallFinished { call } if call.client != FINAL_READER_NAME => {
                 self.coverage.record_call(call);
             }
+            Event::Listed { list } => {
+                let node = list.node.clone();
+                let duration = TimeRange::new(list.began, list.ended);
+                self.coverage
+                    .record_report(Reporter::ApiLister { node }, duration);
+            }
+            Event::WatcherReported { report } if !report.watcher.is_failover => {
+                let (server, node) = (report.watcher.server, report.watcher.node.clone());
+                let moment = TimeRange::new(report.time, report.time);
+                self.coverage
+                    .record_report(Reporter::Watcher { server, node }, moment);
+            }
             Event::NodeChanged {
                 node,
                 change: NodeChange::Removed,
@@ -157,12 +168,44 @@ impl ClusterState {
 
     /// Finds a voter whose own writer or reader was silent at some time in `range`, although the workflow had not taken it down.
     pub fn find_silent_client(&self, kind: CallKind, range: TimeRange) -> Option<Silence> {
+        self.find_silent_client_of_voter(range, |node| match kind {
+            CallKind::Write => Some(Reporter::EtcdWriter { node }),
+            CallKind::Read => Some(Reporter::EtcdReader { node }),
+        })
+    }
+
+    /// The same for the client that lists the API server next to a voter, at any time of the case.
+    pub fn find_silent_lister(&self) -> Option<Silence> {
+        self.find_silent_client_of_voter(self.whole_case(), |node| {
+            self.is_control_plane(&node)
+                .then_some(Reporter::ApiLister { node })
+        })
+    }
+
+    /// The same for the watchers of a voter, and of the API server next to it.
+    pub fn find_silent_watcher(&self) -> Option<Silence> {
+        let mut servers = [Server::Etcd, Server::ApiServer].into_iter();
+        servers.find_map(|server| {
+            self.find_silent_client_of_voter(self.whole_case(), |node| {
+                (server == Server::Etcd || self.is_control_plane(&node))
+                    .then_some(Reporter::Watcher { server, node })
+            })
+        })
+    }
+
+    fn is_control_plane(&self, node: &str) -> bool {
+        let node = self.nodes.get(node);
+        node.is_some_and(|node| node.role == Some(Role::ControlPlane))
+    }
+
+    /// `client_on` names the client that should run in a node, if any should.
+    fn find_silent_client_of_voter(
+        &self,
+        range: TimeRange,
+        client_on: impl Fn(String) -> Option<Reporter>,
+    ) -> Option<Silence> {
         self.members_on_sampled_nodes().find_map(|member| {
-            let node = member.node.clone()?;
-            let reporter = match kind {
-                CallKind::Write => Reporter::EtcdWriter { node },
-                CallKind::Read => Reporter::EtcdReader { node },
-            };
+            let reporter = client_on(member.node.clone()?)?;
 
             let started = member.observation_of(MemberMilestone::Started)?.time;
             let as_voter = self.time_until_removal(member, member.voter_since()?.time.max(started));
@@ -175,14 +218,10 @@ impl ClusterState {
     }
 
     /// Finds a time in `range` in which no client at all wrote to the target, even if the workflow had stopped their nodes.
-    pub fn find_time_without_writer(
-        &self,
-        target: CallTarget,
-        range: TimeRange,
-    ) -> Option<Silence> {
+    pub fn find_time_without_writer(&self, target: Server, range: TimeRange) -> Option<Silence> {
         let reporter = match target {
-            CallTarget::Etcd => Reporter::AnyEtcdWriter,
-            CallTarget::ApiServer => Reporter::ApiWriter,
+            Server::Etcd => Reporter::AnyEtcdWriter,
+            Server::ApiServer => Reporter::ApiWriter,
         };
         let expected: Vec<TimeRange> = self.client_periods().collect();
 

@@ -2,8 +2,8 @@
 
 use crate::event::write_ids::UniqueKey;
 use crate::event::{
-    CallKind, CallOutcome, ClientCall, EtcdSample, Event, EventRecord, MemberMilestone, Notice,
-    describe_members,
+    CallKind, CallOutcome, ClientCall, EtcdSample, Event, EventRecord, MarkerAction,
+    MemberMilestone, Notice, describe_members,
 };
 use joinder_system::clock::Stamp;
 
@@ -34,6 +34,15 @@ pub(super) fn describe(event: &Event) -> Option<String> {
         }
         Event::Noticed { node, notice, .. } => describe_notice(node, notice),
         Event::ClientCallFinished { call } => Some(describe_call(call)),
+        Event::Listed { list } => Some(format!("the API server of {} was listed", list.node)),
+        Event::MarkerWritten { write } => Some(match write.action {
+            MarkerAction::Created { .. } => format!("marker {} was created", write.number),
+            MarkerAction::Deleted => format!("marker {} was deleted", write.number),
+        }),
+        Event::WatcherReported { report } => {
+            let server = report.watcher.server.on_node(&report.watcher.node);
+            Some(format!("the watcher of {server} reported"))
+        }
         Event::Inspected { node, .. } => Some(format!("{node} was inspected")),
         Event::Probed { invariant, .. } => Some(format!("the last attempt of {invariant} ended")),
         _ => None,
@@ -48,6 +57,8 @@ pub(super) fn observation_time(entry: &EventRecord) -> Stamp {
             *observed_at
         }
         Event::ClientCallFinished { call } => call.ended,
+        Event::Listed { list } => list.ended,
+        Event::MarkerWritten { write } => write.ended,
         _ => entry.time,
     }
 }

@@ -149,6 +149,16 @@ impl ClusterState {
 
 /// Writes.
 impl ClusterState {
+    /// Whether the workflow has given up a write that `node` has acknowledged. Without a node, it went through the API to any member.
+    pub fn is_write_discarded(&self, node: &str, acknowledged: Stamp) -> bool {
+        if node.is_empty() {
+            let mut intents = self.intents.iter();
+            intents.any(|intent| intent.discards_write(acknowledged))
+        } else {
+            self.find_who_discards(node, acknowledged).next().is_some()
+        }
+    }
+
     /// Finds who has given up a write that the member on `node` has acknowledged. The writes of a former voter go with those of any
     /// other node.
     pub fn find_who_discards(

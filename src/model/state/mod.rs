@@ -2,6 +2,7 @@
 //!
 //! The bus keeps the state of the current run. Replaying a recorded run gives the same state after each event.
 
+mod api_server_history;
 mod apply;
 mod bounded_queue;
 mod case;
@@ -34,6 +35,7 @@ mod node_names;
 mod nodes;
 mod open_time_range;
 mod playbook_log;
+mod read_checker;
 mod run;
 mod split;
 mod starvation;
@@ -42,14 +44,16 @@ mod task;
 mod tests;
 mod time_series;
 mod watch_record;
+mod watcher_positions;
 
+pub use api_server_history::{ListOutcome, ListPeriod};
 pub use case::{Case, CaseStatus, RecordedMistake};
 pub use case_history::{CaseHistory, ChangeKind, ClusterChange, CommandEnd, KubeadmCommand};
 pub use client_history::most_frequent_cause;
 pub use client_history::{ClientHistory, RegisterCall, RegisterHistory, WriteAttempt};
 pub use client_stats::{CallSummary, ClientStats, LongestWriteGap, RepeatedFailure};
 pub use cluster::{ClusterState, LeaderTerm, ObservedSince, UnwatchedMember};
-pub use coverage::{CallTarget, MAX_TIME_WITHOUT_WRITE, Silence};
+pub use coverage::{MAX_TIME_WITHOUT_WRITE, Silence};
 pub use event_bus::Bus;
 pub use explained_verdict::{EvidenceLine, ExplainedVerdict};
 pub(crate) use fault_log::FaultLog;
@@ -65,6 +69,7 @@ pub(crate) use nodes::OperationRecord;
 pub use nodes::{Activity, CurrentActivity, NodeMilestone, NodeState, RecordedSpan, StableValue};
 pub use open_time_range::OpenTimeRange;
 pub use playbook_log::{FailedPlaybookTask, PlaybookLog};
+pub use read_checker::{Acknowledgement, StaleRead};
 pub use run::RunState;
 pub use run::{Note, RunEnd};
 pub use split::{Split, SplitKind};

@@ -109,7 +109,10 @@ impl ClusterState {
 
     /// For a split that was intended. If it lasts, it is found again.
     pub(super) fn forget_split(&mut self) {
-        self.split = None;
+        if self.split.take().is_some() {
+            // The watchers have followed different clusters.
+            self.watchers.begin_history();
+        }
         self.split_evidence = SplitEvidence::default();
     }
 

@@ -12,7 +12,7 @@ use joinder_system::clock::human_duration;
 
 /// By the name of the invariant. `{node}` is the first node of its judgement. The verdict of an invariant that is missing here is a
 /// sentence itself.
-const VIOLATIONS: [(&str, &str); 29] = [
+const VIOLATIONS: [(&str, &str); 30] = [
     ("same-list", "etcd's voters have different member lists"),
     ("started", "the etcd member of {node} never started"),
     ("learner-limit", "etcd has more learners than it allows"),
@@ -84,6 +84,10 @@ const VIOLATIONS: [(&str, &str); 29] = [
     ),
     ("no-crash-loop", "a pod keeps crashing on {node}"),
     ("alive-at-end", "the cluster no longer works"),
+    (
+        "any-api-server",
+        "the API server of {node} gives wrong answers",
+    ),
 ];
 
 #[derive(Default)]
@@ -180,7 +184,7 @@ fn template_of_expectation(key: ExpectationKey) -> &'static str {
             "the longest time without an acknowledged write is out of bounds"
         }
         ExpectationKey::LostWrites => "acknowledged writes are gone",
-        ExpectationKey::StaleReads => "etcd returned stale values",
+        ExpectationKey::StaleReads => "a read returned a stale value",
         ExpectationKey::Calls => "kubeadm did not make the expected calls",
         ExpectationKey::Progress => "a new Deployment was not available in time",
         ExpectationKey::State => "the cluster is not in the expected state",

@@ -17,7 +17,7 @@ use joinder_model::event::{
     FINAL_READER_NAME, FaultStatus, KubeadmCall, MemberId, MemberMilestone, Operation, SpanKind,
 };
 use joinder_model::state::{
-    Case, ClientStats, ClusterState, JoinSpan, KubeadmRun, MemberHistory, NodeState,
+    Case, ClientStats, ClusterState, JoinSpan, KubeadmRun, ListOutcome, MemberHistory, NodeState,
     RepeatedFailure,
 };
 use joinder_system::clock::{Stamp, human_duration};
@@ -401,7 +401,28 @@ impl<'a> ClusterPainter<'a> {
 
         self.draw_calls_lane(name);
         self.draw_member_lane(name, node);
+        self.draw_api_server_lane(name);
         self.draw_spans_lane(node);
+    }
+
+    /// Draws how the node's API server has answered joinder's lists.
+    fn draw_api_server_lane(&mut self, node: &str) {
+        let Some(periods) = self.cluster.list_periods.get(node) else {
+            return;
+        };
+        self.lanes
+            .start_lane("API server", LabelStyle::Indented, LOW_LANE_HEIGHT);
+
+        for period in periods {
+            let (class, text, result) = match period.outcome {
+                ListOutcome::Fresh => (css_class::CALLS_SUCCEED, "", "are fresh"),
+                ListOutcome::Stale => (css_class::STALE_ANSWERS, "stale lists", "are stale"),
+                ListOutcome::Failed => (css_class::NO_CALL_SUCCEEDS, "", "fail"),
+            };
+            let tooltip = format!("{} lists {result}\n{}", period.list_count, period.detail);
+            self.lanes
+                .add_bar(period.range, class, text, tooltip.trim_end());
+        }
     }
 
     /// Draws bars for creating and booting the node's container.

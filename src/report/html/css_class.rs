@@ -30,6 +30,7 @@ pub(super) const JOIN_SPAN_SLOT_WAIT: &str = "s-slot-wait";
 pub(super) const CALLS_SUCCEED: &str = "w-ok";
 pub(super) const NO_CALL_SUCCEEDS: &str = "w-gap";
 pub(super) const CALL_FAILED: &str = "w-fail";
+pub(super) const STALE_ANSWERS: &str = "w-stale";
 pub(super) const CALL_RESULT_UNKNOWN: &str = "w-unknown";
 
 /// A new member waits for etcd's publish timeout.

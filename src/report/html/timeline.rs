@@ -25,7 +25,7 @@ const PUBLISH_TIMEOUT_EXPLANATION: &str = "publish timeout: a new etcd member se
     and its metrics work, but clients wait, and kube-apiserver on the same node cannot start.";
 
 /// CSS classes of bars, and what they mean.
-const LEGEND: [(&str, &str); 24] = [
+const LEGEND: [(&str, &str); 25] = [
     (css_class::FAULT_WAITING, "fault waiting for its trigger"),
     (css_class::FAULT_ACTIVE, "fault active"),
     (css_class::NO_LEADER, "no leader"),
@@ -58,6 +58,7 @@ const LEGEND: [(&str, &str); 24] = [
     (css_class::CALLS_SUCCEED, "calls succeed"),
     (css_class::NO_CALL_SUCCEEDS, "no call succeeds"),
     (css_class::CALL_FAILED, "call failed"),
+    (css_class::STALE_ANSWERS, "stale lists"),
     (css_class::CALL_RESULT_UNKNOWN, "call with unknown result"),
 ];
 

@@ -286,7 +286,7 @@ impl Summary<'_> {
         // A fault or an expectation that was skipped makes a pass worth less.
         self.add_expectations(case, Verdict::NotApplicable);
         self.add_intended_harm(case);
-        self.add_list("known", &invariant_names(case, Verdict::KnownFailure));
+        self.add_known_violations(case);
         self.add_tolerated_failures(case);
         self.add_problems(case);
     }
@@ -314,6 +314,16 @@ impl Summary<'_> {
             _ => format!("{count} checks (-v lists them)"),
         };
         self.add_line(Tone::Good, "held", &text);
+    }
+
+    fn add_known_violations(&mut self, case: &Case) {
+        for ExplainedVerdict { judgement, .. } in &case.invariants {
+            if judgement.verdict == Verdict::KnownFailure {
+                let violation = case.strip_cluster_name(&judgement.actual);
+                let text = format!("{}: {violation}", judgement.name);
+                self.add_shortened(Tone::Faint, "known", &text);
+            }
+        }
     }
 
     /// These invariants count as held, although there was harm.

@@ -5,8 +5,8 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 
 use super::{CheckContext, Conclusion, Expectation, JudgeContext, TimeScope};
-use joinder_model::event::{CallKind, CheckId, ExpectationKey, Judgement};
-use joinder_model::state::{CallTarget, ClusterState, Silence, most_frequent_cause};
+use joinder_model::event::{CallKind, CheckId, ExpectationKey, Judgement, Server};
+use joinder_model::state::{ClusterState, Silence, most_frequent_cause};
 use joinder_model::text::style::count_of;
 use joinder_model::workflow::{Bounds, When};
 use joinder_system::time_range::TimeRange;
@@ -46,10 +46,10 @@ impl Limit {
     /// Finds a time in which calls could have failed without being counted.
     fn find_silence(&self, state: &ClusterState, range: TimeRange) -> Option<Silence> {
         if self.is_through_api_server {
-            return state.find_time_without_writer(CallTarget::ApiServer, range);
+            return state.find_time_without_writer(Server::ApiServer, range);
         }
         state
-            .find_time_without_writer(CallTarget::Etcd, range)
+            .find_time_without_writer(Server::Etcd, range)
             .or_else(|| state.find_silent_client(CallKind::Write, range))
             .or_else(|| state.find_silent_client(CallKind::Read, range))
     }

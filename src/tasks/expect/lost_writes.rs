@@ -6,7 +6,6 @@ use async_trait::async_trait;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
-use super::register_writes::{ReadAnomaly, RegisterWrites};
 use super::{CheckContext, Conclusion, Expectation, GatherContext, JudgeContext, final_read};
 use joinder_model::event::{
     CallKind, CallOutcome, ClientCall, Damage, ExpectationKey, FinalRead, Harm, Incident,
@@ -208,13 +207,11 @@ impl WriteTally {
 
     /// Checks the keys that joinder's test clients overwrite again and again (registers) against the final read.
     fn check_overwritten_keys(&mut self, history: &ClientHistory, final_read: &FinalRead) {
-        for (key, register) in &history.registers {
+        for key in history.registers.keys() {
             let read = final_read.registers.iter().find(|read| read.key == *key);
 
             match read {
-                Some(read) => {
-                    self.check_overwritten_key(read, &RegisterWrites::new(history, key, register));
-                }
+                Some(read) => self.check_overwritten_key(read, history),
                 // `is_register` only accepts the keys that the clients write directly to etcd.
                 None if write_ids::is_register(key) => self.unread_keys.push(key.clone()),
                 // Keys that are written through the API server are not read back.
@@ -225,7 +222,7 @@ impl WriteTally {
 
     /// Checks the final `read` of a key that the test clients overwrite again and again. A write is lost if the read
     /// has returned a value that this write had already replaced.
-    fn check_overwritten_key(&mut self, read: &ClientCall, writes: &RegisterWrites<'_>) {
+    fn check_overwritten_key(&mut self, read: &ClientCall, history: &ClientHistory) {
         // Only the last write to such a key can still be seen, so the key counts as one write.
         self.acknowledged += 1;
         if read.outcome != CallOutcome::Ok {
@@ -233,15 +230,10 @@ impl WriteTally {
             return;
         }
 
-        let anomaly = writes.check_read(read.value, read.began);
-        if let Some(ReadAnomaly::MissedWrite {
-            value,
-            event_number,
-        }) = anomaly
-        {
+        if let Some(write) = (history.reads).find_missed_write(&read.key, read.value, read.began) {
             self.lost.push(LostWrite {
-                description: format!("{value} in {}", read.key),
-                event_number,
+                description: format!("{} in {}", write.number, read.key),
+                event_number: write.seq,
             });
         }
     }

@@ -7,12 +7,10 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 
 use super::linearizability::{Call, OrderSearch, RegisterState, is_valid_order, search_order};
-use super::register_writes::{ReadAnomaly, RegisterWrites};
-use super::running_maximum::RunningMaximum;
 use super::{
     CheckContext, Conclusion, Expectation, GatherContext, JudgeContext, TimeScope, final_read,
 };
-use joinder_model::event::{CallKind, ExpectationKey, Judgement, Verdict, write_ids};
+use joinder_model::event::{CallKind, ExpectationKey, Judgement, Server, Verdict};
 use joinder_model::state::{ClientHistory, RegisterCall, RegisterHistory};
 use joinder_model::workflow::When;
 use joinder_system::time_range::TimeRange;
@@ -32,8 +30,9 @@ const MAX_EVIDENCE: usize = 20;
 /// ```
 ///
 /// etcd's reads are linearizable: there is an order of all calls in which each read returns the last written value. joinder checks this
-/// for the calls of its own clients. Inconclusive if no client read anything, if etcd cannot be read after the step, or if
-/// there were too many calls to check.
+/// for the calls of its own clients. The invariant `fresh-reads` compares each read and list with the writes before it. This expectation counts
+/// the same wrong answers, can allow some, and also searches for such an order among the last 32,768 calls to each key. Inconclusive if no
+/// client read anything, if etcd cannot be read after the step, or if there are too many possible orders.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct StaleReads {
@@ -73,8 +72,8 @@ impl Expectation for StaleReads {
     /// final read after the step failed.
     fn judge(&self, context: &JudgeContext<'_>) -> Vec<Judgement> {
         let mut audit = ReadAudit::new(&context.state.client_history, self.covered_range(context));
+        audit.collect_stale_reads();
         audit.check_values();
-        audit.check_revisions();
         audit.check_linearizability();
 
         if audit.read_count == 0 {
@@ -123,6 +122,8 @@ struct ReadAudit<'a> {
     read_count: usize,
     /// By the event of the call, so that each call counts once.
     anomalies: BTreeMap<u64, Anomaly>,
+    /// The server that has given the first wrong answer, if one is known.
+    culprit: Option<String>,
     /// The reasons why there may be more anomalies than were found.
     missing_evidence: Vec<String>,
 }
@@ -135,6 +136,7 @@ impl<'a> ReadAudit<'a> {
             range,
             read_count: 0,
             anomalies: BTreeMap::new(),
+            culprit: None,
             missing_evidence: Vec::new(),
         }
     }
@@ -143,63 +145,44 @@ impl<'a> ReadAudit<'a> {
         call.kind == CallKind::Read && call.ended.is_some_and(|ended| self.range.contains(ended))
     }
 
-    /// Finds the reads in the time range that returned a value that was already overwritten, or was
-    /// never written. Also counts all reads in the range.
+    /// Takes the reads and lists in the time range that have fallen behind an earlier answer.
+    fn collect_stale_reads(&mut self) {
+        let stale_reads = self.history.reads.stale_reads.iter();
+        for read in stale_reads.filter(|read| self.range.contains(read.ended)) {
+            let server = read.server.on_node(&read.node);
+            let description = if read.server == Server::ApiServer && !read.node.is_empty() {
+                format!("{server}: {}", read.description)
+            } else {
+                read.description.clone()
+            };
+            let anomaly = Anomaly {
+                description,
+                evidence: vec![read.missed.seq, read.seq],
+            };
+            self.anomalies.insert(read.seq, anomaly);
+            self.culprit.get_or_insert(server);
+        }
+    }
+
+    /// Counts the reads in the time range, and finds those with a value that was never written. Only hindsight shows that.
     fn check_values(&mut self) {
         for (key, register) in &self.history.registers {
-            self.check_values_of(key, register);
-        }
-    }
-
-    /// Counts the reads of one test key (register) in the time range, and records an anomaly for each that has returned
-    /// a wrong value.
-    fn check_values_of(&mut self, key: &str, register: &RegisterHistory) {
-        let writes = RegisterWrites::new(self.history, key, register);
-
-        for call in &register.calls {
-            if !self.is_read_in_checked_time(call) {
-                continue;
-            }
-            self.read_count += 1;
-
-            if let Some(mistake) = writes.check_read(call.value, call.began) {
-                let anomaly = Anomaly::wrong_value(key, call, &mistake);
-                self.anomalies.insert(call.seq, anomaly);
-            }
-        }
-    }
-
-    /// Finds the reads that returned an older revision than a call that had ended before they
-    /// began.
-    fn check_revisions(&mut self) {
-        // Calls that go directly to etcd and calls through the API server are checked separately,
-        // because their revisions cannot be compared. The key shows which way a call went.
-        let (direct, through_api): (Vec<_>, Vec<_>) = answers_with_revision(self.history)
-            .into_iter()
-            .partition(RevisionAnswer::is_directly_from_etcd);
-
-        self.check_revisions_among(&direct);
-        self.check_revisions_among(&through_api);
-    }
-
-    /// Records an anomaly for each read whose etcd revision is lower than that of a call that had ended before the
-    /// read began. A read that already has an anomaly keeps it.
-    fn check_revisions_among(&mut self, answers: &[RevisionAnswer<'_>]) {
-        let calls = answers.iter().map(|answer| answer.call);
-        // The event number (`seq`) only decides between calls with the same revision.
-        let highest_revision = RunningMaximum::by_key(calls, |call| (call.revision, call.seq));
-
-        for &RevisionAnswer { key, call } in answers {
-            if !self.is_read_in_checked_time(call) {
-                continue;
-            }
-            let Some(earlier_call) = highest_revision.among_calls_ended_before(call.began) else {
-                continue;
+            let written = values_written_to(register);
+            let may_be_written = |value: u64| {
+                written.contains(&value)
+                    || register.dropped_until.is_some()
+                    || self.history.earliest_unreported_write(key, value).is_some()
             };
 
-            if call.revision < earlier_call.revision {
-                let anomaly = Anomaly::older_revision(key, call, earlier_call);
-                self.anomalies.entry(call.seq).or_insert(anomaly);
+            for call in &register.calls {
+                if !self.is_read_in_checked_time(call) {
+                    continue;
+                }
+                self.read_count += 1;
+                if !call.value.is_none_or(may_be_written) {
+                    self.anomalies
+                        .insert(call.seq, Anomaly::never_written(key, call));
+                }
             }
         }
     }
@@ -207,16 +190,7 @@ impl<'a> ReadAudit<'a> {
     /// Checks for each test key that its calls in the time range are linearizable.
     fn check_linearizability(&mut self) {
         for (key, register) in &self.history.registers {
-            // To save memory, the history drops the oldest calls. With some missing in the range, the key cannot be
-            // checked.
-            if let Some(last_dropped) = register.dropped_until
-                && last_dropped > self.range.start
-            {
-                let reason = format!("{key}: not all of its calls were recorded");
-                self.missing_evidence.push(reason);
-            } else {
-                self.check_linearizability_of(key, register);
-            }
+            self.check_linearizability_of(key, register);
         }
     }
 
@@ -273,7 +247,7 @@ impl<'a> ReadAudit<'a> {
         let mut calls: Vec<&RegisterCall> = register
             .calls
             .iter()
-            .filter(|call| self.is_in_linearized_time(call))
+            .filter(|call| self.is_in_linearized_time(call, register))
             .collect();
 
         let read_values = values_read_by(&calls);
@@ -288,7 +262,7 @@ impl<'a> ReadAudit<'a> {
 
     /// Whether the check of linearizability covers this call: it is a write that overlaps with `self.range`, or a
     /// read that began within it.
-    fn is_in_linearized_time(&self, call: &RegisterCall) -> bool {
+    fn is_in_linearized_time(&self, call: &RegisterCall, register: &RegisterHistory) -> bool {
         let ended_before_range = call.ended.is_some_and(|ended| ended < self.range.start);
         if ended_before_range || call.began > self.range.end {
             return false;
@@ -296,8 +270,10 @@ impl<'a> ReadAudit<'a> {
 
         match call.kind {
             CallKind::Write => true,
-            // A read that began before the range may have returned the value of a write that is left out.
-            CallKind::Read => call.began >= self.range.start,
+            // An earlier read may have returned the value of a write that is left out, or was dropped to save memory.
+            CallKind::Read => {
+                call.began >= self.range.start && Some(call.began) >= register.dropped_until
+            }
         }
     }
 
@@ -353,45 +329,27 @@ impl<'a> ReadAudit<'a> {
             .flat_map(|anomaly| anomaly.evidence)
             .take(MAX_EVIDENCE)
             .collect();
-        Conclusion::new(verdict, parts.join("; ")).with_evidence(evidence.into_iter().collect())
+        let conclusion = Conclusion::new(verdict, parts.join("; "))
+            .with_evidence(evidence.into_iter().collect());
+        match self.culprit {
+            Some(server) => conclusion.with_sentence(format!(
+                "{server} returned stale data\n{}",
+                parts.join("\n")
+            )),
+            None => conclusion,
+        }
     }
 }
 
 impl Anomaly {
-    /// Describes a read that has returned an overwritten value (`CLIENT read 7 from KEY though 8 was written
-    /// before`), or one that was never written.
-    fn wrong_value(key: &str, read: &RegisterCall, kind: &ReadAnomaly) -> Self {
-        match *kind {
-            ReadAnomaly::MissedWrite {
-                value,
-                event_number: write_seq,
-            } => Self {
-                description: format!(
-                    "{} {} from {key} though {value} was written before",
-                    read.client,
-                    describe_call(read)
-                ),
-                evidence: vec![write_seq, read.seq],
-            },
-            ReadAnomaly::NeverWritten => Self {
-                description: format!(
-                    "{} {} from {key}, which was never written",
-                    read.client,
-                    describe_call(read)
-                ),
-                evidence: vec![read.seq],
-            },
-        }
-    }
-
-    /// Describes a read that has returned a lower revision than a call that had ended before it.
-    fn older_revision(key: &str, read: &RegisterCall, earlier: &RegisterCall) -> Self {
+    fn never_written(key: &str, read: &RegisterCall) -> Self {
         Self {
             description: format!(
-                "{} read {key} at revision {}, although an earlier answer had revision {}",
-                read.client, read.revision, earlier.revision
+                "{} {} from {key}, which was never written",
+                read.client,
+                describe_call(read)
             ),
-            evidence: vec![earlier.seq, read.seq],
+            evidence: vec![read.seq],
         }
     }
 
@@ -415,34 +373,6 @@ fn describe_call(call: &RegisterCall) -> String {
         (CallKind::Read, None) => "read nothing".to_owned(),
         (CallKind::Write, value) => format!("wrote {}", value.unwrap_or(0)),
     }
-}
-
-/// A call that has ended with a revision.
-struct RevisionAnswer<'a> {
-    key: &'a str,
-    call: &'a RegisterCall,
-}
-
-impl RevisionAnswer<'_> {
-    /// Whether the call went to etcd itself, and not through the API server.
-    fn is_directly_from_etcd(&self) -> bool {
-        write_ids::is_register(self.key)
-    }
-}
-
-/// Returns the calls to all test keys that have ended and reported a revision, sorted by their end times.
-fn answers_with_revision(history: &ClientHistory) -> Vec<RevisionAnswer<'_>> {
-    let mut answers = Vec::new();
-    for (key, register) in &history.registers {
-        for call in &register.calls {
-            let has_revision = call.revision > 0;
-            if call.ended.is_some() && has_revision {
-                answers.push(RevisionAnswer { key, call });
-            }
-        }
-    }
-    answers.sort_by_key(|answer| answer.call.ended);
-    answers
 }
 
 fn values_read_by(calls: &[&RegisterCall]) -> BTreeSet<u64> {
@@ -747,23 +677,25 @@ mod tests {
     }
 
     #[test]
-    fn is_inconclusive_without_reads_or_with_forgotten_calls() {
+    fn is_inconclusive_without_reads() {
         assert_eq!(
             judge(&[write(1, 2_000, 2_010)], TimeScope::Step).verdict,
             Verdict::Inconclusive
         );
+    }
 
-        let start_times = (0..33_000).map(|index| index / 10);
-        let many: Vec<ClientCall> = start_times.map(|ms| read(0, ms, ms + 1)).collect();
-        assert_judgement(
-            &judge(&many, TimeScope::Run),
-            Verdict::Inconclusive,
-            "0 of 32768 reads of 1 registers; register/0: not all of its calls were recorded",
-        );
-        assert_eq!(
-            judge(&many, TimeScope::Step).verdict,
-            Verdict::Pass,
-            "those of the step were recorded"
-        );
+    #[test]
+    fn a_run_of_any_length_is_judged_from_its_first_read_on() {
+        let mut calls = Vec::new();
+        for number in 1..=20_000 {
+            let ms = number * 500;
+            calls.push(write(number, ms, ms + 40));
+            calls.push(read(number, ms + 50, ms + 60));
+        }
+        let judge_run = |calls: &[ClientCall]| judge_until(calls, TimeScope::Run, 20_001 * 500);
+        assert_eq!(judge_run(&calls).verdict, Verdict::Pass);
+
+        calls[5].value = calls[2].value;
+        assert_mentions(&judge_run(&calls), "read 2001 from register/0 though 3001");
     }
 }

@@ -4,15 +4,14 @@ use std::marker::PhantomData;
 use std::time::Duration;
 
 use super::comparison::ControlPlanePair;
-use super::{EXTERNAL_ETCD, PassedChecks, Rule, RuleContext, RuleResult, Violation};
+use super::rule_result::list_flaws;
+use super::{EXTERNAL_ETCD, PassedChecks, ProbeRule, Rule, RuleContext, RuleResult, Violation};
 use joinder_model::event::inspection::ProbeResults;
 use joinder_model::event::{Event, EventRecord, Inspection, NotCollected, Operation};
 use joinder_model::state::ClusterState;
 use joinder_system::clock::Stamp;
 use joinder_system::time_range::TimeRange;
 
-/// A verdict names at most this many flaws.
-const MAX_FLAWS: usize = 6;
 /// After an outage, API servers and etcd may not answer for this long.
 const RECOVERY_TIME: Duration = Duration::from_secs(30);
 
@@ -106,6 +105,8 @@ pub(super) struct AfterJoin<Check> {
     flawless_nodes: PassedChecks,
     inconclusive_reason: Option<String>,
     not_applicable_reason: Option<String>,
+    /// Some checks are tried again before the cluster ends.
+    probes: ProbeRule,
     check: PhantomData<Check>,
 }
 
@@ -115,6 +116,7 @@ impl<Check> Default for AfterJoin<Check> {
             flawless_nodes: PassedChecks::default(),
             inconclusive_reason: None,
             not_applicable_reason: None,
+            probes: ProbeRule::default(),
             check: PhantomData,
         }
     }
@@ -183,6 +185,7 @@ impl<Check: JoinCheck> Rule for AfterJoin<Check> {
         record: &EventRecord,
         context: &RuleContext,
     ) -> Result<(), Violation> {
+        self.probes.check_event(record, context)?;
         let Event::Inspected {
             node,
             after: Operation::Join,
@@ -225,6 +228,9 @@ impl<Check: JoinCheck> Rule for AfterJoin<Check> {
     /// The invariant is inconclusive if any joined node could not be checked, and has held if at
     /// least one was checked without a flaw. Otherwise it is not applicable.
     fn final_result(&self, context: &RuleContext) -> RuleResult {
+        if let result @ RuleResult::Inconclusive(_) = self.probes.final_result(context) {
+            return result;
+        }
         let has_run_kubeadm_join = context.state.has_kubeadm && context.state.join_count > 0;
 
         if let Some(reason) = &self.inconclusive_reason {
@@ -250,14 +256,4 @@ fn was_recently_disturbed(state: &ClusterState, inspection_began: Stamp) -> bool
 
 fn violation_for_flaws(node: &str, flaws: &[String], seq: u64) -> Violation {
     Violation::new(format!("{node}: {}", list_flaws(flaws)), [seq]).on_node(node)
-}
-
-/// Joins the first few flaws into one text, and says how many more there are.
-pub(super) fn list_flaws(flaws: &[String]) -> String {
-    if flaws.len() <= MAX_FLAWS {
-        return flaws.join("; ");
-    }
-
-    let (listed, omitted) = flaws.split_at(MAX_FLAWS);
-    format!("{}; and {} more", listed.join("; "), omitted.len())
 }

@@ -22,7 +22,7 @@ pub(super) struct EventFixture {
     patience: u32,
 }
 
-fn node_name(node: u64) -> String {
+pub(super) fn node_name(node: u64) -> String {
     format!("cp-{node}")
 }
 
@@ -76,7 +76,7 @@ impl EventFixture {
         events
     }
 
-    fn now(&self) -> Stamp {
+    pub(super) fn now(&self) -> Stamp {
         Stamp {
             mono: (self.now_ms + 1_000) * 1_000_000,
             wall: jiff::Timestamp::UNIX_EPOCH,
@@ -84,7 +84,7 @@ impl EventFixture {
     }
 
     /// Appends an event at the current time, with the next number.
-    fn publish(mut self, event: Event) -> Self {
+    pub(super) fn publish(mut self, event: Event) -> Self {
         let seq = self.entries.last().map_or(1, |last| last.seq + 1);
         self.entries.push(EventRecord {
             seq,
@@ -158,6 +158,11 @@ impl EventFixture {
         self.follows(1, term, leader)
             .follows(2, term, leader)
             .follows(3, term, leader)
+    }
+
+    pub(super) fn with_version(mut self, node: u64, version: &str) -> Self {
+        version.clone_into(&mut self.statuses.entry(node).or_default().version);
+        self
     }
 
     /// From its next sample on, the member reports this error.

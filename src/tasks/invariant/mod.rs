@@ -2,7 +2,10 @@
 
 mod after_join;
 mod alive_at_end;
+mod api_servers;
 mod checker;
+#[cfg(test)]
+mod client_fixture;
 mod comparison;
 mod data_equal;
 mod dns;
@@ -12,6 +15,7 @@ mod etcd_auth;
 mod etcd_on_disk;
 #[cfg(test)]
 mod event_fixture;
+mod fresh_reads;
 mod initial_cluster;
 mod join_result_matches;
 mod learner_first;
@@ -21,6 +25,7 @@ mod learner_promoted;
 mod leases;
 mod member_answers;
 mod member_lists_agree;
+mod members_at_end;
 mod members_start;
 mod no_alarm;
 mod no_crash_loop;
@@ -50,24 +55,31 @@ mod settings;
 mod stable_leader;
 mod task_timeouts;
 mod watched_cluster;
+mod watches;
 mod writes_acknowledged;
 mod writes_kept;
 
 pub use alive_at_end::probe_cluster_at_end;
+pub use api_servers::any_api_server::{ApiProbe, probe_api_servers};
 pub use checker::{InvariantChecker, InvariantVerdict};
+pub use members_at_end::probe_members_at_end;
 pub use prober::Prober;
 pub use ready_probes::probe_ready_cluster;
 pub use rule::InvariantInfo;
 pub use rule_context::CaseSetup;
 pub use settings::Invariants;
+pub use watches::complete_watches::wait_for_watchers;
+pub use watches::has_watch_bug;
 pub use writes_kept::{ReadBack, probe_writes};
 
 use after_join::{AfterJoin, InspectedJoin, JoinCheck, NoVerdict};
+use api_servers::any_api_server;
 use probe_rule::ProbeRule;
 use ready_cluster::ReadyCluster;
 use rule::Rule;
 use rule_context::{EXTERNAL_ETCD, ONE_VOTER, RuleContext};
 use rule_result::{PassedChecks, RuleResult, Violation};
+use watches::complete_watches;
 
 rule::invariants! {
     "one-cluster" OneCluster => one_cluster::OneCluster,
@@ -106,4 +118,7 @@ rule::invariants! {
     "alive-at-end" AliveAtEnd => alive_at_end::AliveAtEnd,
     "no-etcd-crash" NoEtcdCrash => no_etcd_crash::NoEtcdCrash,
     "damage-lost-writes" WritesKept => writes_kept::WritesKept,
+    "fresh-reads" FreshReads => fresh_reads::FreshReads,
+    "complete-watches" CompleteWatches => complete_watches::CompleteWatches,
+    "any-api-server" AnyApiServer => any_api_server::AnyApiServer,
 }

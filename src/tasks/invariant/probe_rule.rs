@@ -1,6 +1,6 @@
 //! Judges an invariant by the recorded results of its probes.
 
-use super::after_join::list_flaws;
+use super::rule_result::list_flaws;
 use super::{Rule, RuleContext, RuleResult, Violation};
 use joinder_model::event::{Event, EventRecord, ProbeFailure};
 use joinder_system::clock::human_duration;
@@ -88,7 +88,9 @@ impl ProbeRule {
             human_duration(attempts.duration()),
             list_flaws(problems)
         );
-        if let Some(busy_machine) = context.state.measurements.detect_busy_machine(attempts) {
+        if !context.invariant.info().only_fails_by_wrong_answer
+            && let Some(busy_machine) = context.state.measurements.detect_busy_machine(attempts)
+        {
             self.inconclusive_reason = Some(format!("{actual}; but {}", busy_machine.description));
             return Ok(());
         }

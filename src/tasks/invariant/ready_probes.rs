@@ -1,6 +1,9 @@
 //! Tries what a user tries first, once all nodes are Ready.
 
-use super::{Invariant, Prober, ReadyCluster, dns, leases, no_crash_loop, pod_logs, services};
+use super::{
+    ApiProbe, Invariant, Prober, ReadyCluster, dns, leases, no_crash_loop, pod_logs,
+    probe_api_servers, services,
+};
 use joinder_model::event::{ProbeFailure, ProbeResult};
 use joinder_model::workflow::Bounds;
 
@@ -16,6 +19,16 @@ pub async fn probe_ready_cluster(prober: Prober<'_>, expected_ready: Bounds<usiz
         prober.run(Invariant::Dns, if_found(&cluster, dns::probe)),
         prober.run(Invariant::PodLogs, if_found(&cluster, pod_logs::probe)),
         prober.run(Invariant::Leases, if_found(&cluster, leases::probe)),
+        async {
+            if let Ok(ready) = &cluster {
+                Box::pin(probe_api_servers(
+                    prober,
+                    &ready.cluster,
+                    ApiProbe::TokensAndSecrets,
+                ))
+                .await;
+            }
+        },
     );
     // This comes last, so that new containers have had time to crash.
     prober

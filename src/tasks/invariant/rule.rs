@@ -25,6 +25,8 @@ pub struct InvariantInfo {
     pub harm: Option<Harm>,
     /// Does a violation stop the workflow's ordinary tasks? Not useful if the task fails anyway.
     pub ends_tasks: bool,
+    /// Does its probe ignore what is slow or silent? A busy machine then explains no failure.
+    pub only_fails_by_wrong_answer: bool,
     /// Does it compare nodes with each other? An installer may make them differ on purpose, so by default a violation does not stop it.
     pub compares_nodes: bool,
     /// If a node's join fails in a known way and this invariant is violated on that node, is that known too?
@@ -51,6 +53,7 @@ impl InvariantInfo {
         advice: "look for the reason in the nodes' logs",
         harm: None,
         ends_tasks: true,
+        only_fails_by_wrong_answer: false,
         compares_nodes: false,
         excused_by_known_join_failure: false,
         needs_all_samples: false,

@@ -7,6 +7,7 @@ use super::{Invariant, Invariants, RuleResult, Violation};
 use joinder_model::event::upstream::etcd::DEFAULT_MAX_LEARNERS;
 use joinder_model::event::{ClusterWatch, Event, Operation};
 use joinder_model::state::{ClusterState, KubeadmRun};
+use joinder_system::clock::Stamp;
 use joinder_system::time_range::TimeRange;
 
 /// Why invariants about etcd's members do not apply.
@@ -17,6 +18,8 @@ pub(super) const ONE_VOTER: &str = "there was one voter all the time";
 /// After `init`, samples and calls of clients have come within this time, even on a busy machine.
 const TIME_TO_FIRST_EVIDENCE: Duration = Duration::from_secs(3);
 const DETECTION_TIME: Duration = Duration::from_secs(5);
+/// Clients see a split at once, and the samples only prove it after some seconds.
+const SPLIT_DETECTION_TIME: Duration = Duration::from_secs(15);
 
 /// What the invariants need to know about a case, in addition to its events.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -77,6 +80,21 @@ impl RuleContext<'_> {
     pub(super) fn recent_past(&self) -> TimeRange {
         let delay = self.state.extend_for_slow_machine(DETECTION_TIME);
         TimeRange::new(self.state.now.before(delay), self.state.now)
+    }
+
+    /// When a split that shows now can have begun. Wrong answers from then on are a matter for `one-cluster`.
+    pub(super) fn earliest_start_of_split(&self) -> Stamp {
+        let delay = self.state.extend_for_slow_machine(SPLIT_DETECTION_TIME);
+        self.state.now.before(delay)
+    }
+
+    /// The result of an invariant that has got nothing to judge from joinder's clients.
+    pub(super) fn result_without_clients(&self, reason: &str) -> RuleResult {
+        if self.setup.has_load {
+            self.result_if_etcd_gave_no_evidence(reason)
+        } else {
+            RuleResult::NotApplicable("`load` is off".into())
+        }
     }
 
     /// Returns the result of an invariant that has got nothing to judge from etcd. That is

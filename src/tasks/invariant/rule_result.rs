@@ -5,6 +5,8 @@ use joinder_system::time_range::TimeRange;
 
 /// A verdict lists at most this many passed checks.
 const MAX_LISTED_CHECKS: usize = 12;
+/// A verdict names at most this many flaws.
+const MAX_FLAWS: usize = 6;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Violation {
@@ -155,4 +157,14 @@ impl PassedChecks {
             omitted => format!("{list}{separator}and {omitted} more"),
         }
     }
+}
+
+/// Joins the first few flaws into one text, and says how many more there are.
+pub(super) fn list_flaws(flaws: &[String]) -> String {
+    if flaws.len() <= MAX_FLAWS {
+        return flaws.join("; ");
+    }
+
+    let (listed, omitted) = flaws.split_at(MAX_FLAWS);
+    format!("{}; and {} more", listed.join("; "), omitted.len())
 }

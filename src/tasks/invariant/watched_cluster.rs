@@ -18,7 +18,12 @@ const JUDGED_BY_SAMPLES: [Invariant; 10] = [
     Invariant::LearnerFirst,
     Invariant::NoEtcdCrash,
 ];
-const JUDGED_BY_CLIENTS: [Invariant; 2] = [Invariant::WriteGap, Invariant::WritesKept];
+const JUDGED_BY_CLIENTS: [Invariant; 4] = [
+    Invariant::WriteGap,
+    Invariant::WritesKept,
+    Invariant::FreshReads,
+    Invariant::CompleteWatches,
+];
 const JUDGED_BY_RECORDED_JOINS: [Invariant; 4] = [
     Invariant::Started,
     Invariant::Truthful,

@@ -70,8 +70,8 @@ pub struct Restore {
     /// The control-plane nodes that get the data. All others must be `reset` before, and can join again afterwards. Default: all that have an
     /// etcd member.
     pub nodes: Option<Selector>,
-    /// Raise all revisions by a billion, and mark the old ones as compacted. Otherwise clients of the API server can take old objects for
-    /// newer ones.
+    /// Raise all revisions by a billion, and mark the old ones as compacted. Otherwise a client that resumes a watch
+    /// misses events, which violates `complete-watches`.
     #[serde(default = "default_bump_revision")]
     pub bump_revision: bool,
     /// Restore although other members still run. There are then two clusters with different data.

@@ -8,7 +8,7 @@ mod plans;
 mod rig;
 mod store;
 
-pub(crate) use agent::{Behavior, HiddenEvidence, Nodes};
+pub(crate) use agent::{Behavior, HiddenEvidence, Nodes, PROBE_TOKEN};
 pub(crate) use failing_calls::{
     ALL_FAILURE_MODES, REFUSE, count_calls_before_deletion, every_call,
 };

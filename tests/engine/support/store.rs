@@ -4,7 +4,10 @@ use std::collections::BTreeMap;
 
 use joinder_agent::{LoadClient, LoadSpec};
 use joinder_model::event::write_ids::PlannedWrite;
-use joinder_model::event::{CallKind, CallOutcome, ClientCall, FinalRead, write_ids};
+use joinder_model::event::{
+    CallKind, CallOutcome, Change, ClientCall, FinalRead, ListedObjects, Server, WatchStep,
+    write_ids,
+};
 use joinder_system::clock::Stamp;
 
 /// Values by their keys, and etcd's revision, which counts the writes.
@@ -12,6 +15,8 @@ use joinder_system::clock::Stamp;
 pub(super) struct Store {
     values: BTreeMap<String, u64>,
     revision: u64,
+    /// The writes to registers, each with its revision.
+    history: Vec<(Server, u64, u64)>,
 }
 
 impl Store {
@@ -21,6 +26,9 @@ impl Store {
         if let Some(written_value) = call.value {
             self.revision += 1;
             self.values.insert(call.key.clone(), written_value);
+            if let Some(value) = call.value_written_to_register() {
+                self.history.push((call.server(), self.revision, value));
+            }
         } else {
             call.value = self.values.get(&call.key).copied();
         }
@@ -72,6 +80,25 @@ impl Store {
             outcome: CallOutcome::Ok,
             revision: self.revision,
         }
+    }
+
+    pub(super) fn list(&self) -> ListedObjects {
+        ListedObjects {
+            revision: self.revision,
+            value: self.values.get(write_ids::API_REGISTER_KEY).copied(),
+            markers: Vec::new(),
+        }
+    }
+
+    /// What a watcher at this position gets. It then stands at the newest revision.
+    pub(super) fn watch(&self, server: Server, position: &mut Option<u64>) -> Vec<WatchStep> {
+        let Some(after) = position.replace(self.revision) else {
+            return vec![WatchStep::Started(self.revision)];
+        };
+        (self.history.iter())
+            .filter(|(through, revision, _)| *through == server && *revision > after)
+            .map(|&(_, revision, value)| WatchStep::Event(revision, Change::Value(value)))
+            .collect()
     }
 
     /// Deletes the keys with this prefix, without the clients' knowledge.

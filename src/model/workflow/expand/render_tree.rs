@@ -51,7 +51,26 @@ pub fn render_case(
             renderer.render_node(node, values);
         }
     }
+    if let Some(invariants) = root.get_mut("invariants") {
+        drop_empty_entries(invariants);
+    }
     root
+}
+
+/// Lets a template choose whether a list has an entry. Elsewhere an empty text can be meant, as in a command's arguments.
+fn drop_empty_entries(node: &mut YamlNode) {
+    match &mut node.value {
+        YamlValue::List(items) => items.retain(|item| {
+            !matches!(&item.value, YamlValue::Scalar(scalar)
+                if scalar.style == ScalarStyle::Rendered && scalar.text.is_empty())
+        }),
+        YamlValue::Map(entries) => {
+            for entry in entries {
+                drop_empty_entries(&mut entry.node);
+            }
+        }
+        YamlValue::Scalar(_) => {}
+    }
 }
 
 struct TreeRenderer<'a> {

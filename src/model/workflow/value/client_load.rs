@@ -14,6 +14,7 @@ const DEFAULT_VALUE_SIZE: Size = Size(64);
 
 /// The load from joinder's own clients, from the end of `init` on: one writer and one reader of etcd on each voter, and a writer and a
 /// reader through the API server. Those two run on a control-plane node, and move to another if theirs stops or is cut off from etcd.
+/// Each voter and each API server also has a watcher, and each API server is listed once a second.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Load {

@@ -7,9 +7,9 @@ use super::gaps::{Gap, GapParts, NoWrites, find_gaps};
 use super::quorum::{is_near_promotion, planned_outages, second_voter_promotions};
 use crate::expect::Conclusion;
 use crate::expect::duration_verdict::{Machine, judge_duration};
-use joinder_model::event::Verdict;
+use joinder_model::event::{Server, Verdict};
 use joinder_model::state::{
-    CallTarget, ClusterState, MAX_TIME_WITHOUT_WRITE, Noise, Observation, Silence, WriteAttempt,
+    ClusterState, MAX_TIME_WITHOUT_WRITE, Noise, Observation, Silence, WriteAttempt,
 };
 use joinder_model::workflow::{Bounds, DurationSpec};
 use joinder_system::clock::human_duration;
@@ -94,8 +94,8 @@ impl<'a> GapJudge<'a> {
 
     fn find_time_without_writer(&self, kind: GapKind) -> Option<Silence> {
         let target = match kind {
-            GapKind::ThroughApiServer => CallTarget::ApiServer,
-            _ => CallTarget::Etcd,
+            GapKind::ThroughApiServer => Server::ApiServer,
+            _ => Server::Etcd,
         };
         self.state.find_time_without_writer(target, self.range)
     }

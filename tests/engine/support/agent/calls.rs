@@ -129,6 +129,17 @@ impl CallHandler {
                 problem: self.find_problem(&probe),
             },
             Call::Load { load } => self.run_client(&load).await,
+            Call::ListRegularly { .. } => self.list_until_stopped().await,
+            Call::RunWatcher { watcher } => self.watch_until_stopped(watcher).await,
+            // The fake store has no markers.
+            Call::WriteMarkers { .. } => {
+                self.stop.cancelled().await;
+                CallResult::Done
+            }
+            Call::ApiRequest { method, path } => self.answer_probe(&method, &path),
+            Call::SurveyApi => CallResult::ApiSurvey {
+                survey: joinder_agent::ApiSurvey::default(),
+            },
             Call::FinalRead { node, .. } => self.read_store(&node),
         };
         self.reply(result);
@@ -193,6 +204,7 @@ impl CallHandler {
         }
         self.with_cluster(|cluster| match probe {
             Probe::EtcdQuorum { .. } => cluster.members_from_voter(&self.node).err(),
+            Probe::EtcdFiles => None,
             _ => cluster.store_via_api_server().err(),
         })
     }

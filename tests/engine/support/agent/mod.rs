@@ -1,6 +1,7 @@
 //! A fake of the agent in each node. It speaks the real protocol.
 
 mod calls;
+mod clients;
 mod faults;
 mod inspection;
 mod kubeadm;
@@ -9,4 +10,5 @@ mod programs;
 mod scripts;
 mod serve;
 
+pub(crate) use clients::PROBE_TOKEN;
 pub(crate) use nodes::{Behavior, HiddenEvidence, Nodes};

@@ -1,0 +1,212 @@
+//! Gets a service account token and writes a Secret through each API server, and uses both on all.
+
+use futures_util::future::join_all;
+use serde_json::{Value, json};
+
+use super::api_server::{ApiError, ApiServer, NAMESPACE_PATH, Problem};
+use joinder_agent::Method;
+use joinder_model::event::{ProbeFailure, ProbeResult};
+
+/// The shortest that the API allows.
+const TOKEN_SECONDS: u32 = 600;
+
+pub(super) struct Trials {
+    pub(super) problems: Vec<Problem>,
+    /// The result if none of them counts.
+    pub(super) result: ProbeResult,
+}
+
+/// How the API servers have dealt with the token or the Secret of one of them.
+enum Trial {
+    NotMade(Problem),
+    Made {
+        source: String,
+        refusals: Vec<Problem>,
+    },
+}
+
+pub(super) async fn try_tokens_and_secrets(servers: &[ApiServer<'_>]) -> Trials {
+    let (tokens, secrets) = tokio::join!(
+        join_all(servers.iter().map(|source| try_token(source, servers))),
+        join_all(servers.iter().map(|source| try_secret(source, servers))),
+    );
+    conclude([("tokens", tokens), ("Secrets", secrets)])
+}
+
+/// The token stays in memory, and is void once its `ServiceAccount` is removed.
+async fn try_token(source: &ApiServer<'_>, servers: &[ApiServer<'_>]) -> Trial {
+    let account = ProbeObject::of(source, "serviceaccounts");
+    let trial = match account.issue_token().await {
+        Ok(token) => {
+            let request = Method::GetWithToken(token);
+            let action = "refuses a service account token from";
+            let mut refusals = ask_all(servers, &request, "/api", action, source).await;
+            // 403 comes after the authentication.
+            refusals.retain(|it| !matches!(it.error, ApiError::Status { status: 403, .. }));
+            Trial::made_by(source, refusals)
+        }
+        Err(error) => Trial::NotMade(source.problem("cannot issue a token", error)),
+    };
+    account.remove(&trial, servers).await;
+    trial
+}
+
+async fn try_secret(source: &ApiServer<'_>, servers: &[ApiServer<'_>]) -> Trial {
+    let secret = ProbeObject::of(source, "secrets");
+    let content = json!({"kind": "Secret", "stringData": {"probe": "not secret"}});
+    let trial = match secret.apply(content).await {
+        Ok(_) => {
+            let action = "cannot read a Secret that was written through";
+            let refusals = ask_all(servers, &Method::Get, &secret.path, action, source).await;
+            Trial::made_by(source, refusals)
+        }
+        Err(error) => Trial::NotMade(source.problem("cannot write a Secret", error)),
+    };
+    secret.remove(&trial, servers).await;
+    trial
+}
+
+/// Returns the errors. `action` says what an error means, and is followed by the name of the `source`.
+async fn ask_all(
+    servers: &[ApiServer<'_>],
+    method: &Method,
+    path: &str,
+    action: &str,
+    source: &ApiServer<'_>,
+) -> Vec<Problem> {
+    let requests = servers.iter().map(async |server| {
+        let error = server.request(method.clone(), path).await.err()?;
+        Some(server.problem(&format!("{action} {}", source.node.name), error))
+    });
+    join_all(requests).await.into_iter().flatten().collect()
+}
+
+/// Takes the trials of each subject, such as "tokens".
+fn conclude(subjects: impl IntoIterator<Item = (&'static str, Vec<Trial>)>) -> Trials {
+    let mut problems = Vec::new();
+    let mut successes = Vec::new();
+    let mut exemption = "no API server responded".to_owned();
+
+    for (subject, trials) in subjects {
+        let (mut sources, mut refusals) = (Vec::new(), Vec::new());
+        for trial in trials {
+            match trial {
+                Trial::NotMade(problem) => refusals.push(problem),
+                Trial::Made {
+                    source,
+                    refusals: to_use,
+                } => {
+                    sources.push(source);
+                    refusals.extend(to_use);
+                }
+            }
+        }
+
+        if !sources.is_empty() {
+            successes.push(format!("{subject} from {}", sources.join(", ")));
+        } else if let Some(refusal) = refusals.iter().find(|it| it.error.is_prohibition()) {
+            exemption = format!("the cluster forbids the probe: {}", refusal.error);
+            continue;
+        }
+        problems.extend(refusals);
+    }
+
+    let result = if successes.is_empty() {
+        Err(ProbeFailure::NotApplicable(exemption))
+    } else {
+        Ok(format!(
+            "each API server accepts {}",
+            successes.join(", and ")
+        ))
+    };
+    Trials { problems, result }
+}
+
+impl Trial {
+    fn made_by(source: &ApiServer<'_>, refusals: Vec<Problem>) -> Self {
+        let source = source.node.name.clone();
+        Self::Made { source, refusals }
+    }
+}
+
+/// A `ServiceAccount` or a Secret that is written through one API server.
+struct ProbeObject<'a> {
+    server: &'a ApiServer<'a>,
+    name: String,
+    path: String,
+}
+
+impl<'a> ProbeObject<'a> {
+    fn of(server: &'a ApiServer<'a>, resource: &str) -> Self {
+        let name = format!("joinder-{}-probe-{}", server.case.run_id, server.node.index);
+        let path = format!("{NAMESPACE_PATH}/{resource}/{name}");
+        Self { server, name, path }
+    }
+
+    async fn apply(&self, mut object: Value) -> Result<Value, ApiError> {
+        object["apiVersion"] = json!("v1");
+        object["metadata"] = json!({"name": self.name, "namespace": "kube-system"});
+        let path = format!("{}?fieldManager=joinder&force=true", self.path);
+        let method = Method::Apply(object.to_string());
+        self.server.request(method, &path).await
+    }
+
+    async fn issue_token(&self) -> Result<String, ApiError> {
+        self.apply(json!({"kind": "ServiceAccount"})).await?;
+
+        let request = json!({"spec": {"expirationSeconds": TOKEN_SECONDS}});
+        let path = format!("{}/token", self.path);
+        let response = self
+            .server
+            .request(Method::Post(request.to_string()), &path)
+            .await?;
+        let token = response["status"]["token"].as_str();
+        token.map(str::to_owned).ok_or(ApiError::NoResponse)
+    }
+
+    /// Its own server may be the only one that can read it, so the others are only asked if that fails.
+    async fn remove(&self, trial: &Trial, others: &[ApiServer<'_>]) {
+        for server in [self.server].into_iter().chain(others) {
+            let result = server.request(Method::Delete, &self.path).await;
+            if matches!(result, Ok(_) | Err(ApiError::Status { status: 404, .. })) {
+                return;
+            }
+        }
+        if matches!(trial, Trial::Made { .. }) {
+            let events = &self.server.case.events;
+            events.warn(format!("a probe could not delete its object {}", self.path));
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn refusal(status: u16, message: &str) -> Trial {
+        Trial::NotMade(Problem {
+            node: "cp-2".into(),
+            action: "fails".into(),
+            error: ApiError::from_response(status, message),
+        })
+    }
+
+    #[test]
+    fn a_prohibition_is_not_applicable_if_all_servers_agree_on_it() {
+        for (status, message) in [(403, "forbidden"), (500, "failed calling webhook")] {
+            let by_all = conclude([("Secrets", vec![refusal(status, message)])]);
+            assert!(by_all.problems.is_empty());
+            assert!(matches!(by_all.result, Err(ProbeFailure::NotApplicable(_))));
+
+            let made = Trial::Made {
+                source: "cp-1".into(),
+                refusals: Vec::new(),
+            };
+            let by_one = conclude([("Secrets", vec![made, refusal(status, message)])]);
+            assert_eq!(by_one.problems.len(), 1);
+        }
+
+        let no_kms = conclude([("Secrets", vec![refusal(500, "the KMS plugin is down")])]);
+        assert_eq!(no_kms.problems.len(), 1);
+    }
+}

@@ -1,0 +1,269 @@
+//! No member and no API server answers a read or a consistent list with a state from before an acknowledged write.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::time::Duration;
+
+use super::{InvariantInfo, Rule, RuleContext, RuleResult, Violation};
+use joinder_model::event::{CallKind, CallOutcome, Event, EventRecord, Harm, Server};
+use joinder_model::state::{ClusterState, StaleRead};
+use joinder_system::clock::Stamp;
+use joinder_system::time_range::TimeRange;
+
+pub(super) const INFO: InvariantInfo = InvariantInfo {
+    requirement: "a read or a consistent list has each write that was acknowledged before it began, and no object whose deletion was",
+    evidence: "the values and revisions that joinder's clients read from each voter and through the endpoint, and a list from each API server once a second",
+    tolerance: "writes whose loss is intended; a server that does not respond is left to the other invariants",
+    inconclusive_if: "no read succeeded, or the reader of a voter or of its API server was silent",
+    origin: "kubernetes/kubernetes#118501",
+    advice: "if etcd has gone back to older data, restart the API servers, and restore with `--bump-revision` and `--mark-compacted`",
+    ends_tasks: false,
+    needs_one_cluster: true,
+    ..InvariantInfo::DEFAULTS
+};
+
+/// Wrong answers with shorter pauses have one cause. Right ones may come in between, for example for other keys.
+const EPISODE_PAUSE: Duration = Duration::from_secs(5);
+
+/// After a loss of writes, a stale server seems right until new ones contradict it. So its harm may be this many answers older.
+const UNPROVEN_ANSWERS: usize = 6;
+
+/// A split, or an intent, can show after a wrong answer, so all is judged at the end of the case.
+#[derive(Default)]
+pub(super) struct FreshReads {
+    /// By server and node: the times of its last right answers.
+    right_answers: BTreeMap<(Server, String), VecDeque<Stamp>>,
+    episodes: Vec<Episode>,
+    read_count: u64,
+    list_count: u64,
+}
+
+/// Wrong answers of one server in close succession.
+struct Episode {
+    first: StaleRead,
+    /// The last that has certainly been right.
+    last_right_answer: Stamp,
+    last_wrong_answer: Stamp,
+    count: u64,
+}
+
+impl Rule for FreshReads {
+    fn check_event(
+        &mut self,
+        record: &EventRecord,
+        context: &RuleContext,
+    ) -> Result<(), Violation> {
+        let state = context.state;
+        match &record.event {
+            _ if state.split.is_some() => {
+                let split_began = context.earliest_start_of_split();
+                self.episodes
+                    .retain(|episode| episode.first.ended < split_began);
+            }
+            Event::ClientCallFinished { call }
+                if call.kind == CallKind::Read && call.outcome == CallOutcome::Ok =>
+            {
+                self.read_count += 1;
+                self.record_answer(call.server(), &call.node, record.seq, state);
+            }
+            Event::Listed { list } if list.result.is_ok() => {
+                self.list_count += 1;
+                self.record_answer(Server::ApiServer, &list.node, record.seq, state);
+            }
+            _ => {}
+        }
+        Ok(())
+    }
+
+    /// Those that name a node come first, because the first one becomes the headline.
+    fn final_violations(&self, context: &RuleContext) -> Vec<Violation> {
+        let mut episodes = Vec::from_iter(&self.episodes);
+        episodes.sort_by_key(|episode| episode.first.node.is_empty());
+        let violations = episodes.iter().map(|episode| episode.to_violation(context));
+        violations.collect()
+    }
+
+    fn final_result(&self, context: &RuleContext) -> RuleResult {
+        let state = context.state;
+        if self.read_count == 0 {
+            return context.result_without_clients("no client's read succeeded");
+        }
+        // Old records have no lists.
+        let silent_lister = || {
+            state
+                .find_silent_lister()
+                .filter(|_| !state.client_history.lacks_watchers)
+        };
+        let silent_reader = state.find_silent_client(CallKind::Read, state.whole_case());
+        if let Some(silence) = silent_reader.or_else(silent_lister) {
+            return RuleResult::Inconclusive(silence.describe(state));
+        }
+
+        let (reads, lists) = (self.read_count, self.list_count);
+        RuleResult::held(
+            format!("none of {reads} reads and {lists} lists was stale"),
+            [],
+        )
+    }
+}
+
+impl FreshReads {
+    fn record_answer(&mut self, server: Server, node: &str, seq: u64, state: &ClusterState) {
+        let right_answers = self
+            .right_answers
+            .entry((server, node.to_owned()))
+            .or_default();
+        let Some(read) = state.client_history.reads.stale_read_in(seq) else {
+            right_answers.truncate(UNPROVEN_ANSWERS);
+            right_answers.push_front(state.now);
+            return;
+        };
+        let last_right_answer = right_answers.back().copied();
+        if state.is_write_discarded(&read.missed.node, read.missed.ended) {
+            return;
+        }
+
+        let pause = state.extend_for_slow_machine(EPISODE_PAUSE);
+        let ongoing = self.episodes.iter_mut().rfind(|episode| {
+            (episode.first.server, episode.first.node.as_str()) == (server, node)
+                && read.ended.since(episode.last_wrong_answer) <= pause
+        });
+        if let Some(episode) = ongoing {
+            episode.last_wrong_answer = read.ended;
+            episode.count += 1;
+            return;
+        }
+
+        self.episodes.push(Episode {
+            first: read.clone(),
+            last_right_answer: last_right_answer.unwrap_or(read.ended).min(read.ended),
+            last_wrong_answer: read.ended,
+            count: 1,
+        });
+    }
+}
+
+impl Episode {
+    fn to_violation(&self, context: &RuleContext) -> Violation {
+        let (read, state) = (&self.first, context.state);
+        let headline = format!("{} returned stale data", read.server.on_node(&read.node));
+        let mut details = format!("at {}, {}", state.format_time(read.ended), read.description);
+        if self.count > 1 {
+            let until = state.format_time(self.last_wrong_answer);
+            details = format!("{details}; {} answers until {until} were wrong", self.count);
+        }
+
+        Violation::new(
+            format!("{headline}: {details}"),
+            [read.missed.seq, read.seq],
+        )
+        .involving(Some(&read.node).filter(|node| !node.is_empty()))
+        .showing(
+            Harm::StaleReads,
+            TimeRange::new(self.last_right_answer, read.ended),
+        )
+        .with_sentence(format!("{headline}\n{details}"))
+        .possibly_intended(context)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::invariant::Invariant;
+    use crate::invariant::client_fixture::ENDPOINT;
+    use crate::invariant::event_fixture::EventFixture;
+    use joinder_model::event::{Event, Verdict};
+
+    /// etcd's register has 2, the API's has 12, and of the markers only 2 exists. The revision is 106.
+    fn written() -> EventFixture {
+        EventFixture::new(3)
+            .writes(1, 1, 100)
+            .writes(ENDPOINT, 11, 101)
+            .creates_marker(1, 102)
+            .creates_marker(2, 103)
+            .deletes_marker(1)
+            .writes(ENDPOINT, 12, 105)
+            .writes(1, 2, 106)
+            .reads(2, 2, 106)
+    }
+
+    #[track_caller]
+    fn assert_judged(events: EventFixture, verdict: Verdict, texts: &[&str]) {
+        let judged = events.judge(Invariant::FreshReads);
+        assert_eq!(judged.0, verdict, "{}", judged.1);
+        for text in texts {
+            assert!(judged.1.contains(text), "{}", judged.1);
+        }
+    }
+
+    #[test]
+    fn fresh_answers_and_failed_lists_hold() {
+        let events = written()
+            .lists(2, 106, 12, &[2])
+            .ends_list(3, Err("503".into()))
+            // The writes of 13 and of marker 3 are not reported yet.
+            .lists(2, 110, 13, &[3]);
+
+        assert_judged(events, Verdict::Pass, &["none of 1 reads and 2 lists"]);
+    }
+
+    #[test]
+    fn each_wrong_list_names_its_server_and_what_is_wrong() {
+        for (revision, value, markers, text) in [
+            (
+                106,
+                12,
+                &[1, 2][..],
+                "has marker 1, a ConfigMap that was deleted",
+            ),
+            (106, 12, &[], "lacks marker 2"),
+            (106, 11, &[2], "has 11 in joinder's ConfigMap, although 12"),
+            (
+                104,
+                12,
+                &[2],
+                "has revision 104, although an earlier answer had revision 105",
+            ),
+        ] {
+            let events = written().lists(3, revision, value, markers);
+            let headline = "the API server of cp-3 returned stale data";
+            assert_judged(events, Verdict::Fail, &[headline, text]);
+        }
+    }
+
+    #[test]
+    fn a_wrong_read_names_its_member() {
+        let old_value = written().reads(3, 1, 106).reads(3, 1, 106);
+        let texts = ["etcd on cp-3 returned stale data", "2 answers until"];
+        assert_judged(old_value, Verdict::Fail, &texts);
+
+        let old_revision = written().reads(3, 2, 105);
+        assert_judged(old_revision, Verdict::Fail, &["at revision 105"]);
+    }
+
+    #[test]
+    fn a_server_with_a_name_comes_before_the_endpoint() {
+        let events = written().reads(ENDPOINT, 11, 101).lists(3, 106, 11, &[2]);
+        assert_judged(events, Verdict::Fail, &["the API server of cp-3"]);
+    }
+
+    #[test]
+    fn after_an_intended_loss_the_old_state_is_right() {
+        let sees_old_state = |events: EventFixture| events.reads(2, 1, 102).lists(2, 102, 11, &[1]);
+
+        let by_task = written().loses_writes_on_purpose(sees_old_state);
+        assert_judged(sees_old_state(by_task), Verdict::Pass, &[]);
+        let by_restore = written().publish(Event::Restored {});
+        assert_judged(sees_old_state(by_restore), Verdict::Pass, &[]);
+        assert_judged(sees_old_state(written()), Verdict::Fail, &[]);
+    }
+
+    #[test]
+    fn an_intended_loss_excuses_no_stale_cache() {
+        let restored = || written().loses_writes_on_purpose(|events| events);
+
+        let keeps_value = restored().writes(ENDPOINT, 13, 103).lists(1, 106, 12, &[2]);
+        assert_judged(keeps_value, Verdict::Fail, &["has 12"]);
+        let keeps_marker = restored().deletes_marker(2).lists(1, 106, 12, &[2]);
+        assert_judged(keeps_marker, Verdict::Fail, &["has marker 2"]);
+    }
+}
