@@ -34,7 +34,7 @@ pub(crate) async fn survey_api() -> Result<ApiSurvey, InspectError> {
     };
 
     let mut paths = Vec::new();
-    for group in paths_of_groups(&api.get_json("/apis").await?) {
+    for group in paths_of_groups(&api.get_json("/").await?) {
         let resources = watchable_resources(&api.get(&group).await?);
         paths.extend(
             resources
@@ -87,16 +87,21 @@ impl Api {
     }
 }
 
-fn paths_of_groups(list: &Value) -> Vec<String> {
-    let groups = list["groups"].as_array().into_iter().flatten();
-    let versions = groups
-        .filter_map(|group| group["versions"].as_array())
-        .flatten();
-    let paths = versions.filter_map(|it| Some(format!("/apis/{}", it["groupVersion"].as_str()?)));
-    std::iter::once("/api/v1".to_owned()).chain(paths).collect()
+/// Takes the server's own index. `/apis` would not do: a server that lacks a group removes it there for all.
+fn paths_of_groups(index: &Value) -> Vec<String> {
+    let paths = index["paths"].as_array().into_iter().flatten();
+    let is_group = |path: &&str| {
+        let parts: Vec<&str> = path.split('/').collect();
+        matches!(parts[..], ["", "api", "v1"] | ["", "apis", _, _])
+    };
+    paths
+        .filter_map(Value::as_str)
+        .filter(is_group)
+        .map(str::to_owned)
+        .collect()
 }
 
-/// The others are not stored in etcd. `/apis` also names the groups that only other servers have.
+/// The others are not stored in etcd. The index can name a group that only other servers have.
 fn watchable_resources(response: &HttpResponse) -> Option<BTreeSet<String>> {
     if response.status == 404 {
         return Some(BTreeSet::new());
