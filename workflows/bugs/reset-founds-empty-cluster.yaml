@@ -20,7 +20,7 @@ invariants: {off: [one-cluster, one-leader, same-list, data-equal]}
 knownBad:
 - kubeadm: {"1.36": ">=1.36.0", "1.37": ">=1.37.0", "1.38": ">=1.38.0"}
   issue: no report known
-  fails: {step: no second cluster, error: a cluster of its own, damage: [second-cluster]}
+  fails: {step: no second cluster, error: a cluster of its own, damage: [second-cluster, wrong-answers]}
 tasks:
 - name: init
   timeout: 4m

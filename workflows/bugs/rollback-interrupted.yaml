@@ -24,7 +24,7 @@ invariants: {off: [one-cluster, one-leader, stable-leader]}
 knownBad:
 - kubeadm: {"1.35": ">=1.35.11", "1.36": ">=1.36.7", "1.37": ">=1.37.3", "1.38": ">=1.38.0"}
   issue: kubernetes/kubernetes#143087
-  fails: {step: no second cluster, error: a cluster of its own, damage: [crash, second-cluster]}
+  fails: {step: no second cluster, error: a cluster of its own, damage: [crash, second-cluster, wrong-answers]}
 tasks:
 - name: init
   timeout: 4m

@@ -40,6 +40,8 @@ string_enum! {
         StaleReads = "stale-reads",
         /// A watch of the node's member or API server misses or repeats events.
         BrokenWatch = "broken-watch",
+        /// The node's API server refuses a token, or cannot read or serve what is stored.
+        WrongAnswers = "wrong-answers",
     }
 }
 

@@ -12,10 +12,14 @@ use super::api_server::{ApiError, ApiServer, Problem};
 use super::served_resources::compare_resources;
 use super::tokens_and_secrets::{Trials, try_tokens_and_secrets};
 use crate::invariant::prober::{require_all, retry};
-use crate::invariant::{Invariant, InvariantInfo, ProbeRule, Prober};
+use crate::invariant::{
+    Invariant, InvariantInfo, ProbeRule, Prober, Rule, RuleContext, RuleResult, Violation,
+};
 use joinder_cluster::Cluster;
 use joinder_cluster::node::Node;
-use joinder_model::event::{Harm, ProbeFailure, ProbeResult};
+use joinder_model::event::{Event, EventRecord, Harm, ProbeFailure, ProbeResult};
+use joinder_system::clock::Stamp;
+use joinder_system::time_range::TimeRange;
 
 pub(in crate::invariant) const INFO: InvariantInfo = InvariantInfo {
     requirement: "each API server accepts the tokens, reads the Secrets and lists the resources that any of them has",
@@ -31,7 +35,38 @@ pub(in crate::invariant) const INFO: InvariantInfo = InvariantInfo {
 
 const TIMEOUT: Duration = Duration::from_secs(10);
 
-pub(in crate::invariant) type AnyApiServer = ProbeRule;
+#[derive(Default)]
+pub(in crate::invariant) struct AnyApiServer {
+    probes: ProbeRule,
+    /// What a probe finds can have been done at any time since then.
+    last_success: Stamp,
+}
+
+impl Rule for AnyApiServer {
+    fn check_event(
+        &mut self,
+        record: &EventRecord,
+        context: &RuleContext,
+    ) -> Result<(), Violation> {
+        if let Event::Probed {
+            invariant,
+            began,
+            result: Ok(_),
+            ..
+        } = &record.event
+            && *invariant == Invariant::AnyApiServer.check_id()
+        {
+            self.last_success = *began;
+        }
+        let time = TimeRange::new(self.last_success, record.time);
+        let result = self.probes.check_event(record, context);
+        result.map_err(|violation| violation.showing(Harm::WrongAnswers, time))
+    }
+
+    fn final_result(&self, context: &RuleContext) -> RuleResult {
+        self.probes.final_result(context)
+    }
+}
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum ApiProbe {
