@@ -130,7 +130,7 @@ impl CallHandler {
             Call::SurveyApi => return survey_api().await,
             Call::Usage => return read_node_usage(),
             Call::Inspect { options } => return inspect_node(&options).await,
-            Call::Probe { probe } => return Ok(run_probe(probe).await),
+            Call::Probe { probe } => return run_probe(probe).await,
             Call::CollectFailureFacts {
                 kubeadm_start,
                 targets,
@@ -270,9 +270,12 @@ async fn inspect_node(options: &InspectOptions) -> Result<CallResult, CallError>
     })
 }
 
-async fn run_probe(probe: Probe) -> CallResult {
-    let problem = probe.run().await.err().map(|error| error.to_string());
-    CallResult::Probed { problem }
+async fn run_probe(probe: Probe) -> Result<CallResult, CallError> {
+    let problem = match probe.run().await {
+        Err(inspect::ProbeError::NotTried(error)) => return Err(error.into()),
+        result => result.err().map(|error| error.to_string()),
+    };
+    Ok(CallResult::Probed { problem })
 }
 
 async fn collect_failure_facts(

@@ -50,7 +50,8 @@ pub use http_client::Method;
 pub use init_process::run_init_process;
 pub use inspect::take_snapshot;
 pub use inspect::{
-    ApiSurvey, InspectOptions, Probe, fingerprint_key, name_key_algorithm, parse_first_certificate,
+    ApiSurvey, FailedList, InspectOptions, Probe, fingerprint_key, name_key_algorithm,
+    parse_first_certificate,
 };
 pub use load::{LoadClient, LoadSpec, WatchStart, WatchedKeys, WatcherSpec};
 pub use load_balancer::{BACKENDS_FILE, HealthCheck, run_load_balancer};

@@ -64,10 +64,14 @@ pub(super) async fn write_probe(client: ApiClient, node: &str) -> Result<(), Ins
     Ok(())
 }
 
-/// Sends a request with the administrator's credentials, and returns the JSON of the response. A status other than 2xx is an
-/// error, with the API server's message.
+/// Sends a request with the administrator's credentials, and returns the JSON of the response.
 async fn request(client: ApiClient, method: Method, path: &str) -> Result<Value, InspectError> {
-    let HttpResponse { status, body } = client.request(method, path).await?;
+    parse_response(path, client.request(method, path).await?)
+}
+
+/// A status other than 2xx is an error, with the API server's message.
+pub(super) fn parse_response(path: &str, response: HttpResponse) -> Result<Value, InspectError> {
+    let HttpResponse { status, body } = response;
     if (200..300).contains(&status) {
         return Ok(serde_json::from_str(&body)?);
     }

@@ -21,8 +21,8 @@ mod retry;
 mod single_probe;
 
 pub(super) use advertised_urls::reach_neighbour;
-pub use api_survey::ApiSurvey;
 pub(super) use api_survey::survey_api;
+pub use api_survey::{ApiSurvey, FailedList};
 pub use certificate::{fingerprint_key, name_key_algorithm, parse_first_certificate};
 pub use control_plane::InspectOptions;
 pub(super) use control_plane::inspect_node;
@@ -30,5 +30,6 @@ pub(super) use failure_facts::collect_node_facts;
 pub(super) use inspect_error::InspectError;
 pub use node_snapshot::take_snapshot;
 pub use single_probe::Probe;
+pub(super) use single_probe::ProbeError;
 
 use retry::retry;

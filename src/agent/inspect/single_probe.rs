@@ -48,6 +48,9 @@ pub(crate) enum ProbeError {
     },
     #[error("etcd still uses {0}")]
     DeletedFile(String),
+    /// This says nothing about what the probe tries.
+    #[error(transparent)]
+    NotTried(InspectError),
     #[error(transparent)]
     Connect(#[from] std::io::Error),
     #[error(transparent)]
@@ -66,7 +69,8 @@ impl Probe {
             }
             Self::ApiWrite { node } => api_objects::write_probe(ApiClient::ADMIN, &node).await?,
             Self::EtcdFiles => {
-                if let Some(path) = EtcdProcess::find()?.find_deleted_data()? {
+                let deleted = EtcdProcess::find().and_then(|etcd| etcd.find_deleted_data());
+                if let Some(path) = deleted.map_err(ProbeError::NotTried)? {
                     return Err(ProbeError::DeletedFile(path));
                 }
             }

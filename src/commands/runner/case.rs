@@ -227,7 +227,8 @@ impl TaskSequence<'_> {
             Box::pin(probe_api_servers(
                 self.prober(context),
                 cluster,
-                ApiProbe::AlsoAllResources
+                ApiProbe::AlsoAllResources,
+                failure
             )),
             Box::pin(probe_members_at_end(self.prober(context), cluster, failure)),
             wait_for_watchers(self.prober(context)),

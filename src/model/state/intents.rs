@@ -59,13 +59,16 @@ impl Intent {
 pub struct Intents(Vec<Intent>);
 
 impl Intents {
-    /// Finds who has intended the incident. An outage or a loss of writes must be intended for each of its nodes. Other harm is
-    /// about two nodes only if either may have caused it.
+    /// Finds who has intended the incident. An outage, a loss of writes or a wrong answer must be intended for each of its nodes.
+    /// Other harm is about two nodes only if either may have caused it.
     pub fn find_cover(&self, incident: &Incident) -> Option<&IntentSource> {
         let Incident { harm, nodes, time } = incident;
         let covers = || self.iter().filter(|intent| intent.covers(*harm, *time));
 
-        let needs_each_node = matches!(harm, Harm::Outage | Harm::ApiOutage | Harm::LostWrites);
+        let needs_each_node = matches!(
+            harm,
+            Harm::Outage | Harm::ApiOutage | Harm::LostWrites | Harm::WrongAnswers
+        );
         let is_covered = |node: &String| covers().any(|intent| intent.node == *node);
         if needs_each_node && (nodes.is_empty() || !nodes.iter().all(is_covered)) {
             return None;

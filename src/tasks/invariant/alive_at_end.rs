@@ -87,7 +87,7 @@ fn find_exemption(prober: Prober<'_>, state: &ClusterState) -> Option<&'static s
     }
 }
 
-fn has_alarm(state: &ClusterState) -> bool {
+pub(super) fn has_alarm(state: &ClusterState) -> bool {
     state
         .voter_reports()
         .flat_map(|voter| &voter.status.value.errors)

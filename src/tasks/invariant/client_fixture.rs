@@ -97,8 +97,18 @@ impl EventFixture {
 
     /// A task that declares the loss of writes on all three nodes.
     pub(super) fn loses_writes_on_purpose(self, during: impl FnOnce(Self) -> Self) -> Self {
-        let nodes = (1..=3).map(node_name).collect();
-        let intent = TASK.begin(nodes, &[Harm::LostWrites], self.now());
+        self.declares(&[1, 2, 3], Harm::LostWrites, during)
+    }
+
+    /// A task with `breaks`.
+    pub(super) fn declares(
+        self,
+        nodes: &[u64],
+        harm: Harm,
+        during: impl FnOnce(Self) -> Self,
+    ) -> Self {
+        let nodes = nodes.iter().copied().map(node_name).collect();
+        let intent = TASK.begin(nodes, &[harm], self.now());
         during(self.publish(intent))
             .wait_ms(1)
             .publish(TASK.end(None))

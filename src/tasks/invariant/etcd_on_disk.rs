@@ -5,7 +5,7 @@ use joinder_model::event::inspection::StoredFile;
 
 pub(super) const INFO: InvariantInfo = InvariantInfo {
     requirement: "a joined control-plane node's etcd keeps its data on the node's disk",
-    evidence: "the database and the log that the process has open, followed through the mounts of its container to the node; before the cluster ends, whether those of any voter are deleted",
+    evidence: "the database and the log that the process has open, followed through the mounts of its container to the node; before the cluster ends, whether those of any control-plane node's voter are deleted",
     tolerance: "memory, if the first control-plane node uses that too",
     inconclusive_if: "etcd's files could not be found",
     origin: "a member that loses its data with its container cannot start again",

@@ -13,7 +13,7 @@ pub(super) const INFO: InvariantInfo = InvariantInfo {
     requirement: "a read or a consistent list has each write that was acknowledged before it began, and no object whose deletion was",
     evidence: "the values and revisions that joinder's clients read from each voter and through the endpoint, and a list from each API server once a second",
     tolerance: "writes whose loss is intended; a server that does not respond is left to the other invariants",
-    inconclusive_if: "no read succeeded, or the reader of a voter or of its API server was silent",
+    inconclusive_if: "no read succeeded, the API answered reads but no list, or the reader of a voter or of its API server was silent",
     origin: "kubernetes/kubernetes#118501",
     advice: "if etcd has gone back to older data, restart the API servers, and restore with `--bump-revision` and `--mark-compacted`",
     ends_tasks: false,
@@ -35,6 +35,8 @@ pub(super) struct FreshReads {
     episodes: Vec<Episode>,
     read_count: u64,
     list_count: u64,
+    /// The node and the error.
+    last_failed_list: Option<(String, String)>,
 }
 
 /// Wrong answers of one server in close succession.
@@ -65,9 +67,13 @@ impl Rule for FreshReads {
                 self.read_count += 1;
                 self.record_answer(call.server(), &call.node, record.seq, state);
             }
-            Event::Listed { list } if list.result.is_ok() => {
-                self.list_count += 1;
-                self.record_answer(Server::ApiServer, &list.node, record.seq, state);
+            Event::Listed { list } => {
+                if let Err(error) = &list.result {
+                    self.last_failed_list = Some((list.node.clone(), error.clone()));
+                } else {
+                    self.list_count += 1;
+                    self.record_answer(Server::ApiServer, &list.node, record.seq, state);
+                }
             }
             _ => {}
         }
@@ -97,6 +103,9 @@ impl Rule for FreshReads {
         if let Some(silence) = silent_reader.or_else(silent_lister) {
             return RuleResult::Inconclusive(silence.describe(state));
         }
+        if let Some(reason) = self.describe_lack_of_lists() {
+            return RuleResult::Inconclusive(reason);
+        }
 
         let (reads, lists) = (self.read_count, self.list_count);
         RuleResult::held(
@@ -107,6 +116,15 @@ impl Rule for FreshReads {
 }
 
 impl FreshReads {
+    /// An API that answers nothing is left to the other invariants, but they do not notice one that only fails to list.
+    fn describe_lack_of_lists(&self) -> Option<String> {
+        let (node, error) = self.last_failed_list.as_ref()?;
+        let mut servers = self.right_answers.keys();
+        let has_api_answered = servers.any(|(server, _)| *server == Server::ApiServer);
+        (has_api_answered && self.list_count == 0)
+            .then(|| format!("the API answered reads, but no list succeeded; {node}: {error}"))
+    }
+
     fn record_answer(&mut self, server: Server, node: &str, seq: u64, state: &ClusterState) {
         let right_answers = self
             .right_answers
@@ -204,6 +222,16 @@ mod tests {
             .lists(2, 110, 13, &[3]);
 
         assert_judged(events, Verdict::Pass, &["none of 1 reads and 2 lists"]);
+    }
+
+    #[test]
+    fn an_api_that_answers_reads_but_no_list_proves_nothing_about_lists() {
+        let fails_to_list = || written().ends_list(3, Err("504 Timeout".into()));
+        assert_judged(fails_to_list(), Verdict::Pass, &["0 lists"]);
+
+        let answers_read = fails_to_list().reads(ENDPOINT, 12, 105);
+        let texts = ["no list succeeded", "cp-3: 504 Timeout"];
+        assert_judged(answers_read, Verdict::Inconclusive, &texts);
     }
 
     #[test]

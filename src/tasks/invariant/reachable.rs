@@ -8,7 +8,7 @@ use joinder_model::event::inspection::ProbeResults;
 
 pub(super) const INFO: InvariantInfo = InvariantInfo {
     requirement: "the other control-plane nodes reach a joined one at the URLs that it advertises",
-    evidence: "a TLS handshake from each working control-plane node with the URLs in etcd's member list, in the pods' annotations, and of the API server; before the cluster ends, with the peer URLs of all voters",
+    evidence: "a TLS handshake from each working control-plane node with the URLs in etcd's member list, in the pods' annotations, and of the API server; before the cluster ends, with the peer URLs of their voters",
     tolerance: "10 s; no response while an `outage`, `api-outage` or `disruption` of a control-plane node is intended",
     inconclusive_if: "the URLs could not be read, another control-plane node could not be asked, or there was no response on a busy machine",
     origin: "later joins, upgrades and resets use these URLs",

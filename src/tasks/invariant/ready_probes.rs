@@ -25,6 +25,7 @@ pub async fn probe_ready_cluster(prober: Prober<'_>, expected_ready: Bounds<usiz
                     prober,
                     &ready.cluster,
                     ApiProbe::TokensAndSecrets,
+                    None,
                 ))
                 .await;
             }

@@ -575,6 +575,26 @@ mod tests {
     }
 
     #[test]
+    fn a_mistaken_declaration_of_harm_is_led_to_breaks() {
+        let task = "version: 2\ntasks:\n- name: a\n  exec: {nodes: cp1, script: x}\n";
+        let next_to_name = "next to the `name` of the task";
+        for (text, help) in [
+            (format!("{task}breaks: {{}}\n"), next_to_name),
+            (task.replace("x}", "x, breaks: {}}"), next_to_name),
+            (
+                format!("{task}  harm: [crash]\n"),
+                "`harm` is a key of breaks",
+            ),
+            (
+                format!("{task}invariants: {{off: [damage-lost-member]}}\n"),
+                "`breaks` with `harm: [lost-member]`",
+            ),
+        ] {
+            assert_first_problem_contains(&text, help);
+        }
+    }
+
+    #[test]
     fn alias_bombs_deep_nesting_and_cycles_are_refused() {
         let mut bomb = vec!["a0: &a0 [x,x,x,x,x,x,x,x,x]\n".to_owned()];
         for level in 1..8 {

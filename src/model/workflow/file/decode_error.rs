@@ -6,10 +6,12 @@ use serde::de::{self, Expected, Unexpected};
 use thiserror::Error;
 
 use super::{MapEntry, Position, Problem, YamlNode, closest_name};
+use crate::event::Harm;
 use crate::retired_keys::upgrade_step_for;
 
 /// Keys that are often not indented far enough, with the keys that they belong to.
-const PARENT_KEYS: [(&str, &str); 22] = [
+const PARENT_KEYS: [(&str, &str); 23] = [
+    ("harm", "breaks"),
     ("nodes", "join, exec, wait, restart or reset"),
     ("order", "join or scale"),
     ("inFlight", "join"),
@@ -222,11 +224,7 @@ impl de::Error for DecodeError {
     }
 
     fn unknown_variant(variant: &str, known: &'static [&'static str]) -> Self {
-        let valid_values = format!("valid values: {}", known.join(", "));
-        let help = match closest_name(variant, known.iter().copied()) {
-            Some(meant) => format!("did you mean {meant:?}? {valid_values}"),
-            None => valid_values,
-        };
+        let help = advise_on_unknown_value(variant, known);
         Self::new(format!("{variant:?} is not a valid value")).with_help(help)
     }
 
@@ -236,6 +234,23 @@ impl de::Error for DecodeError {
             "version" => error.with_help("add `version: 2` at the top of a workflow"),
             _ => error,
         }
+    }
+}
+
+fn advise_on_unknown_value(value: &str, known: &[&'static str]) -> String {
+    // Verdicts have these names, but most of them are no invariant.
+    let mut kinds_of_damage = Harm::DAMAGE.into_iter();
+    if let Some(damage) = kinds_of_damage.find(|it| it.check_id().is_invariant(value)) {
+        return format!(
+            "give the task that does this `breaks` with `harm: [{}]`",
+            damage.as_str()
+        );
+    }
+
+    let valid_values = format!("valid values: {}", known.join(", "));
+    match closest_name(value, known.iter().copied()) {
+        Some(meant) => format!("did you mean {meant:?}? {valid_values}"),
+        None => valid_values,
     }
 }
 
@@ -251,6 +266,9 @@ fn advise_on_unknown_key(key: &str, known: &[&'static str]) -> String {
     }
     if key == "import" {
         return "import tasks in the file's own list, not in a group".into();
+    }
+    if key == "breaks" {
+        return "write it next to the `name` of the task that does the harm".into();
     }
     if key.contains("{{") {
         return "a key cannot be a template, only a value can".into();

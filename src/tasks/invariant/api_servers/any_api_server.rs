@@ -3,6 +3,7 @@
 //! An API server also answers 401 or 500 while it lacks etcd. So an error only counts if the same server has read from etcd before and
 //! after it, and if it lasts.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -10,7 +11,8 @@ use futures_util::future::join_all;
 
 use super::api_server::{ApiError, ApiServer, Problem};
 use super::served_resources::compare_resources;
-use super::tokens_and_secrets::{Trials, try_tokens_and_secrets};
+use super::tokens_and_secrets::{Trials, remove_probe_objects, try_tokens_and_secrets};
+use crate::invariant::alive_at_end::has_alarm;
 use crate::invariant::prober::{require_all, retry};
 use crate::invariant::{
     Invariant, InvariantInfo, ProbeRule, Prober, Rule, RuleContext, RuleResult, Violation,
@@ -18,14 +20,15 @@ use crate::invariant::{
 use joinder_cluster::Cluster;
 use joinder_cluster::node::Node;
 use joinder_model::event::{Event, EventRecord, Harm, ProbeFailure, ProbeResult};
+use joinder_model::state::ClusterState;
 use joinder_system::clock::Stamp;
 use joinder_system::time_range::TimeRange;
 
 pub(in crate::invariant) const INFO: InvariantInfo = InvariantInfo {
     requirement: "each API server accepts the tokens, reads the Secrets and lists the resources that any of them has",
     evidence: "a service account token and a Secret from each API server that responds, with the probes of a Ready cluster and before the cluster ends; then also a list of each resource in its discovery",
-    tolerance: "10 s; API servers of different versions may have different resources; not applicable after a split, or if all API servers forbid the probe's objects",
-    inconclusive_if: "an API server that reads from etcd did not answer one of these requests",
+    tolerance: "10 s; API servers of different versions may have different resources; aggregated APIs and conversion webhooks are not judged; not applicable after a split, or if all API servers forbid the probe's objects",
+    inconclusive_if: "an API server that reads from etcd did not answer one of these requests, unless a task has failed, a fault is active or etcd has an alarm",
     origin: "siderolabs/talos#9609, k3s-io/k3s#13598",
     advice: "compare the API servers' flags, service account keys and encryption configurations, and look for the error in their logs",
     only_fails_by_wrong_answer: true,
@@ -75,33 +78,81 @@ pub enum ApiProbe {
     AlsoAllResources,
 }
 
-/// Tries the API servers that the workflow does not keep down.
-pub async fn probe_api_servers(prober: Prober<'_>, cluster: &Cluster, extent: ApiProbe) {
+/// Tries the API servers that the workflow does not keep down. After a `failure` that has ended the tasks, they need not answer.
+pub async fn probe_api_servers(
+    prober: Prober<'_>,
+    cluster: &Cluster,
+    mut extent: ApiProbe,
+    failure: Option<&str>,
+) {
+    let case = prober.case;
     let mut nodes: Vec<Arc<Node>> = cluster.control_planes().cloned().collect();
-    let applies = prober.case.events.read_state(|state| {
+    let applies = case.events.read_state(|state| {
         let state = &state.cluster;
+        // A success ends the time in which a declaration counts, so it must prove everything.
+        let is_declared = |node: &Arc<Node>| {
+            (state.intents).covers(Harm::WrongAnswers, &node.name, state.whole_case())
+        };
+        if nodes.iter().any(is_declared) {
+            extent = ApiProbe::AlsoAllResources;
+        }
         nodes.retain(|node| !state.intents.is_in_force(Harm::ApiOutage, &node.name));
         state.is_initialized() && state.split.is_none() && !cluster.is_etcd_only()
     });
-    if !applies {
+    if !applies || prober.stop.soft.is_cancelled() {
         return;
     }
 
-    let case = prober.case;
     let servers: Vec<ApiServer<'_>> = nodes.iter().map(|node| ApiServer { node, case }).collect();
     let probe = async {
-        match retry(TIMEOUT, async || try_servers(&servers, extent).await).await {
-            // On a busy machine, the first attempt can take all the time.
-            Err(ProbeFailure::Broken(_)) => try_servers(&servers, extent).await,
-            result => result,
+        let result = try_until_right(&servers, extent).await;
+        let excuse =
+            failure.or_else(|| (case.events).read_state(|state| excuse_silence(&state.cluster)));
+        match (result, excuse) {
+            (Err(ProbeFailure::NotCollected(_)), Some(excuse)) => {
+                Err(ProbeFailure::not_applicable(excuse))
+            }
+            (result, _) => result,
         }
     };
     prober.run(Invariant::AnyApiServer, probe).await;
+
+    // The signal has ended the probe wherever it was, and the cluster may be kept.
+    if prober.stop.soft.is_cancelled() {
+        let removal = remove_probe_objects(&servers);
+        prober.stop.hard.run_until_cancelled(removal).await;
+    }
 }
 
-async fn try_servers(all: &[ApiServer<'_>], extent: ApiProbe) -> ProbeResult {
-    let (servers, refusals) = find_working(all).await;
-    if servers.is_empty() {
+/// Other invariants judge these.
+fn excuse_silence(state: &ClusterState) -> Option<&'static str> {
+    if has_alarm(state) {
+        Some("etcd has an alarm")
+    } else if state.active_fault().is_some() {
+        Some("a fault is active")
+    } else {
+        None
+    }
+}
+
+async fn try_until_right(servers: &[ApiServer<'_>], extent: ApiProbe) -> ProbeResult {
+    let mut suspects = BTreeSet::new();
+    let attempt = async || try_servers(servers, extent, &mut suspects).await;
+    match retry(TIMEOUT, attempt).await {
+        // On a busy machine, the first attempt can take all the time.
+        Err(ProbeFailure::Broken(_)) => try_servers(servers, extent, &mut suspects).await,
+        result => result,
+    }
+}
+
+/// `suspects` collects the nodes that have given a wrong answer in any attempt. Only right answers clear them.
+async fn try_servers(
+    all: &[ApiServer<'_>],
+    extent: ApiProbe,
+    suspects: &mut BTreeSet<String>,
+) -> ProbeResult {
+    let (mut servers, mut failures) = find_working(all).await;
+    if servers.is_empty() && suspects.is_empty() {
         return Err(ProbeFailure::not_applicable("no API server responded"));
     }
 
@@ -111,48 +162,136 @@ async fn try_servers(all: &[ApiServer<'_>], extent: ApiProbe) -> ProbeResult {
             ApiProbe::AlsoAllResources => compare_resources(&servers).await,
         }
     });
-
     let Trials {
         mut problems,
         result,
     } = trials;
     problems.extend(differences);
     if !problems.is_empty() {
-        let (still_working, _) = find_working(&servers).await;
-        problems.retain(|it| {
-            still_working
-                .iter()
-                .any(|server| server.node.name == it.node)
-        });
+        (servers, _) = find_working(&servers).await;
     }
-    require_all(
-        refusals
-            .iter()
-            .chain(&problems)
-            .map(Problem::to_failure)
-            .map(Err),
-    )?;
+
+    failures.extend(weigh_problems(&problems, suspects, |node| {
+        servers.iter().any(|server| server.node.name == node)
+    }));
+    require_all(failures.into_iter().map(Err))?;
     result
 }
 
-/// Returns the servers that read from etcd, and the problems of those that refuse the administrator or have other data.
-async fn find_working<'a>(servers: &[ApiServer<'a>]) -> (Vec<ApiServer<'a>>, Vec<Problem>) {
+/// Only the problems of a server that still works count against it.
+fn weigh_problems(
+    problems: &[Problem],
+    suspects: &mut BTreeSet<String>,
+    is_working: impl Fn(&str) -> bool,
+) -> Vec<ProbeFailure> {
+    let wrong_answers = problems.iter().filter(|it| it.error.is_answer());
+    suspects.extend(wrong_answers.map(|it| it.node.clone()));
+
+    let certain = problems.iter().filter(|it| is_working(&it.node));
+    let uncertain = suspects
+        .iter()
+        .filter(|node| !is_working(node))
+        .map(|node| {
+            ProbeFailure::not_collected(format!(
+                "the API server of {node} gave a wrong answer, and then stopped responding"
+            ))
+        });
+    certain.map(Problem::to_failure).chain(uncertain).collect()
+}
+
+/// Returns the servers that read from etcd, and the failures of those that answer something else.
+async fn find_working<'a>(servers: &[ApiServer<'a>]) -> (Vec<ApiServer<'a>>, Vec<ProbeFailure>) {
     let results = join_all(servers.iter().map(ApiServer::read_namespace)).await;
 
-    let (mut working, mut refusals) = (Vec::new(), Vec::new());
+    let (mut working, mut failures) = (Vec::new(), Vec::new());
     for (server, result) in servers.iter().zip(results) {
-        match result {
-            Ok(()) => working.push(*server),
-            Err(
-                error @ ApiError::Status {
-                    status: 401 | 403 | 404,
-                    ..
-                },
-            ) => {
-                refusals.push(server.problem("does not return the namespace kube-system", error));
-            }
-            Err(_) => {}
+        let Err(error) = result else {
+            working.push(*server);
+            continue;
+        };
+        let problem = server.problem("does not return the namespace kube-system", error);
+        match problem.error {
+            // A server forbids everything until it has read the roles from etcd.
+            ApiError::Status { status: 403, .. } if !server.is_ready().await => {}
+            ApiError::Status {
+                status: 401 | 403 | 404,
+                ..
+            } => failures.push(problem.to_failure()),
+            _ if problem.error.is_answer() => failures.push(ProbeFailure::not_collected(problem)),
+            _ => {}
         }
     }
-    (working, refusals)
+    (working, failures)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::invariant::client_fixture::ENDPOINT;
+    use crate::invariant::event_fixture::EventFixture;
+    use joinder_model::event::Verdict;
+
+    fn probe(events: EventFixture, result: ProbeResult) -> EventFixture {
+        let events = events.wait_ms(1000);
+        let probed = Event::Probed {
+            invariant: Invariant::AnyApiServer.check_id(),
+            began: events.now(),
+            nodes: match &result {
+                Err(ProbeFailure::Broken(problems)) => problems.nodes.clone(),
+                _ => Vec::new(),
+            },
+            result,
+        };
+        events.publish(probed).wait_ms(1000)
+    }
+
+    #[test]
+    fn a_wrong_answer_is_only_excused_by_a_declaration_since_the_last_right_one() {
+        let succeeds = |events| probe(events, Ok("all accept".into()));
+        let declares = |node, harm| {
+            let events = succeeds(EventFixture::new(3)).declares(&[node], harm, |it| it);
+            events.writes(ENDPOINT, 1, 100)
+        };
+        let judge_refusal = |events| {
+            probe(events, Err(ProbeFailure::broken_on("cp-2", "refuses")))
+                .verdict(Invariant::AnyApiServer)
+        };
+
+        assert_eq!(
+            judge_refusal(declares(2, Harm::WrongAnswers)),
+            Verdict::Pass
+        );
+        for events in [
+            declares(3, Harm::WrongAnswers),
+            declares(2, Harm::StaleReads),
+            succeeds(declares(2, Harm::WrongAnswers)),
+        ] {
+            assert_eq!(judge_refusal(events), Verdict::Fail);
+        }
+
+        let by_both = ["cp-1", "cp-2"].map(|node| Err(ProbeFailure::broken_on(node, "refuses")));
+        let refusals = require_all(by_both).map(|()| String::new());
+        let events = probe(declares(2, Harm::WrongAnswers), refusals);
+        assert_eq!(events.verdict(Invariant::AnyApiServer), Verdict::Fail);
+    }
+
+    #[test]
+    fn silence_neither_proves_nor_clears_a_wrong_answer() {
+        let problem = |error| Problem {
+            node: "cp-2".into(),
+            action: "fails".into(),
+            error,
+        };
+        let mut suspects = BTreeSet::new();
+        let only_silent =
+            weigh_problems(&[problem(ApiError::NoResponse)], &mut suspects, |_| false);
+        assert_eq!(only_silent, []);
+
+        let wrong = [problem(ApiError::from_response(401, "Unauthorized"))];
+        for problems in [&wrong[..], &[]] {
+            let failures = weigh_problems(problems, &mut suspects, |_| false);
+            assert!(matches!(failures[..], [ProbeFailure::NotCollected(_)]));
+        }
+        assert_eq!(weigh_problems(&[], &mut suspects, |_| true), []);
+    }
 }

@@ -5,6 +5,7 @@ use serde_json::Value;
 use crate::invariant::prober::AGENT_TIMEOUT;
 use crate::step::CaseContext;
 use joinder_agent::{Call, CallResult, Method};
+use joinder_cluster::agent_client::AgentError;
 use joinder_cluster::node::Node;
 use joinder_model::event::ProbeFailure;
 
@@ -22,6 +23,10 @@ impl ApiServer<'_> {
     /// A `GET` of one object is always read from etcd.
     pub(super) async fn read_namespace(&self) -> Result<(), ApiError> {
         self.request(Method::Get, NAMESPACE_PATH).await.map(drop)
+    }
+
+    pub(super) async fn is_ready(&self) -> bool {
+        self.request(Method::Get, "/readyz").await.is_ok()
     }
 
     pub(super) async fn request(&self, method: Method, path: &str) -> Result<Value, ApiError> {
@@ -58,6 +63,8 @@ pub(super) enum ApiError {
     NotServed(String),
     #[error("no response")]
     NoResponse,
+    #[error(transparent)]
+    Agent(AgentError),
 }
 
 impl ApiError {
@@ -75,7 +82,7 @@ impl ApiError {
                     && !SIGNS_OF_OUTAGE.iter().any(|sign| message.contains(sign))
             }
             Self::NotServed(_) => true,
-            Self::NoResponse => false,
+            Self::NoResponse | Self::Agent(_) => false,
         }
     }
 
@@ -86,6 +93,8 @@ impl ApiError {
     }
 }
 
+#[derive(Debug, thiserror::Error)]
+#[error("the API server of {node} {action}: {error}")]
 pub(super) struct Problem {
     pub(super) node: String,
     /// What its API server does, such as "cannot write a Secret".
@@ -95,16 +104,10 @@ pub(super) struct Problem {
 
 impl Problem {
     pub(super) fn to_failure(&self) -> ProbeFailure {
-        let Self {
-            node,
-            action,
-            error,
-        } = self;
-        let sentence = format!("the API server of {node} {action}: {error}");
-        if error.is_answer() {
-            ProbeFailure::broken_on(node, sentence)
+        if self.error.is_answer() {
+            ProbeFailure::broken_on(&self.node, self.to_string())
         } else {
-            ProbeFailure::not_collected(sentence)
+            ProbeFailure::not_collected(self)
         }
     }
 }

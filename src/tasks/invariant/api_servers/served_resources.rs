@@ -5,7 +5,7 @@ use std::time::Duration;
 use futures_util::future::join_all;
 
 use super::api_server::{ApiError, ApiServer, Problem};
-use joinder_agent::{ApiSurvey, Call, CallResult};
+use joinder_agent::{ApiSurvey, Call, CallResult, FailedList};
 
 const SURVEY_TIMEOUT: Duration = Duration::from_secs(30);
 const MAX_NAMED_RESOURCES: usize = 3;
@@ -20,7 +20,10 @@ pub(super) async fn compare_resources(servers: &[ApiServer<'_>]) -> Vec<Problem>
     for (server, reply) in servers.iter().zip(join_all(requests).await) {
         match reply {
             Ok(CallResult::ApiSurvey { survey }) => surveys.push((&*server.node.name, survey)),
-            _ => problems.push(server.problem("does not list its resources", ApiError::NoResponse)),
+            other => {
+                let error = other.err().map_or(ApiError::NoResponse, ApiError::Agent);
+                problems.push(server.problem("does not list its resources", error));
+            }
         }
     }
     problems.extend(find_problems(&surveys));
@@ -40,10 +43,14 @@ fn find_problems(surveys: &[(&str, ApiSurvey)]) -> Vec<Problem> {
             });
         };
 
-        for (path, body) in &survey.failed_lists {
+        for FailedList { path, status, body } in &survey.failed_lists {
+            // Its pod has failed, and not the server.
+            if body.contains("conversion webhook") {
+                continue;
+            }
             add(
                 format!("cannot list {path}"),
-                ApiError::from_response(500, body),
+                ApiError::from_response(*status, body),
             );
         }
         let mut peers = surveys
@@ -62,16 +69,12 @@ fn find_problems(surveys: &[(&str, ApiSurvey)]) -> Vec<Problem> {
 fn name_missing(survey: &ApiSurvey, other: &ApiSurvey) -> Option<String> {
     let mut missing = Vec::new();
     for (group, resources) in &other.groups {
-        match (survey.groups.get(group), resources) {
-            (None, _) => missing.push(group.clone()),
-            (Some(Some(own)), Some(resources)) => {
-                missing.extend(
-                    resources
-                        .difference(own)
-                        .map(|name| format!("{group}/{name}")),
-                );
+        match survey.groups.get(group) {
+            None => missing.push(group.clone()),
+            Some(own) => {
+                let names = resources.difference(own);
+                missing.extend(names.map(|name| format!("{group}/{name}")));
             }
-            _ => {}
         }
     }
     missing.truncate(MAX_NAMED_RESOURCES);
@@ -83,21 +86,19 @@ mod tests {
     use super::*;
     use joinder_model::event::ProbeFailure;
 
-    /// `None` stands for a group whose discovery has failed.
-    fn survey(version: &str, batch: &[Option<&[&str]>]) -> ApiSurvey {
-        let to_set = |names: &[&str]| names.iter().map(ToString::to_string).collect();
-        let groups = batch
-            .iter()
-            .map(|names| ("/apis/batch/v1".to_owned(), names.map(to_set)));
+    /// Without resources, it lacks the group.
+    fn survey(version: &str, batch: &[&str]) -> ApiSurvey {
+        let names = batch.iter().map(ToString::to_string).collect();
+        let groups = (!batch.is_empty()).then(|| ("/apis/batch/v1".to_owned(), names));
         ApiSurvey {
             version: version.into(),
-            groups: groups.collect(),
+            groups: groups.into_iter().collect(),
             ..ApiSurvey::default()
         }
     }
 
     fn judge(second: ApiSurvey) -> Vec<ProbeFailure> {
-        let first = survey("v1.36.3", &[Some(&["cronjobs", "jobs"])]);
+        let first = survey("v1.36.3", &["cronjobs", "jobs"]);
         let problems = find_problems(&[("cp-1", first), ("cp-2", second)]);
         problems.iter().map(Problem::to_failure).collect()
     }
@@ -113,23 +114,33 @@ mod tests {
     fn only_servers_of_one_version_must_have_the_same_resources() {
         let lacks = "does not serve what that of cp-1 serves: its discovery lacks /apis/batch/v1";
         assert_eq!(judge(survey("v1.36.3", &[])), on_cp2(lacks));
-        let only_jobs = survey("v1.36.3", &[Some(&["jobs"])]);
+        let only_jobs = survey("v1.36.3", &["jobs"]);
         assert_eq!(judge(only_jobs), on_cp2(&format!("{lacks}/cronjobs")));
 
         assert_eq!(judge(survey("v1.37.0", &[])), []);
-        assert_eq!(judge(survey("v1.36.3", &[None])), []);
     }
 
     #[test]
     fn a_list_that_fails_is_named() {
-        let mut second = survey("v1.37.0", &[]);
-        second
-            .failed_lists
-            .insert("/api/v1/pods".into(), "illegal wireType".into());
+        let fails_with = |status, body: &str| {
+            let mut second = survey("v1.37.0", &[]);
+            second.failed_lists.push(FailedList {
+                path: "/api/v1/pods".into(),
+                status,
+                body: body.into(),
+            });
+            judge(second)
+        };
 
         assert_eq!(
-            judge(second),
+            fails_with(500, "illegal wireType"),
             on_cp2("cannot list /api/v1/pods: 500 illegal wireType")
+        );
+        assert_eq!(fails_with(500, "conversion webhook for x failed"), []);
+        let no_answer = "the API server of cp-2 cannot list /api/v1/pods: 504 Timeout";
+        assert_eq!(
+            fails_with(504, "Timeout"),
+            [ProbeFailure::not_collected(no_answer)]
         );
     }
 }

@@ -9,6 +9,8 @@ use joinder_model::event::{ProbeFailure, ProbeResult};
 
 /// The shortest that the API allows.
 const TOKEN_SECONDS: u32 = 600;
+const SERVICE_ACCOUNTS: &str = "serviceaccounts";
+const SECRETS: &str = "secrets";
 
 pub(super) struct Trials {
     pub(super) problems: Vec<Problem>,
@@ -33,9 +35,16 @@ pub(super) async fn try_tokens_and_secrets(servers: &[ApiServer<'_>]) -> Trials 
     conclude([("tokens", tokens), ("Secrets", secrets)])
 }
 
+pub(super) async fn remove_probe_objects(servers: &[ApiServer<'_>]) {
+    let objects = servers.iter().flat_map(|server| {
+        [SERVICE_ACCOUNTS, SECRETS].map(|resource| ProbeObject::of(server, resource))
+    });
+    join_all(objects.map(async |object| object.remove(servers).await)).await;
+}
+
 /// The token stays in memory, and is void once its `ServiceAccount` is removed.
 async fn try_token(source: &ApiServer<'_>, servers: &[ApiServer<'_>]) -> Trial {
-    let account = ProbeObject::of(source, "serviceaccounts");
+    let mut account = ProbeObject::of(source, SERVICE_ACCOUNTS);
     let trial = match account.issue_token().await {
         Ok(token) => {
             let request = Method::GetWithToken(token);
@@ -47,22 +56,22 @@ async fn try_token(source: &ApiServer<'_>, servers: &[ApiServer<'_>]) -> Trial {
         }
         Err(error) => Trial::NotMade(source.problem("cannot issue a token", error)),
     };
-    account.remove(&trial, servers).await;
+    account.remove(servers).await;
     trial
 }
 
 async fn try_secret(source: &ApiServer<'_>, servers: &[ApiServer<'_>]) -> Trial {
-    let secret = ProbeObject::of(source, "secrets");
+    let mut secret = ProbeObject::of(source, SECRETS);
     let content = json!({"kind": "Secret", "stringData": {"probe": "not secret"}});
     let trial = match secret.apply(content).await {
-        Ok(_) => {
+        Ok(()) => {
             let action = "cannot read a Secret that was written through";
             let refusals = ask_all(servers, &Method::Get, &secret.path, action, source).await;
             Trial::made_by(source, refusals)
         }
         Err(error) => Trial::NotMade(source.problem("cannot write a Secret", error)),
     };
-    secret.remove(&trial, servers).await;
+    secret.remove(servers).await;
     trial
 }
 
@@ -134,24 +143,32 @@ struct ProbeObject<'a> {
     server: &'a ApiServer<'a>,
     name: String,
     path: String,
+    is_created: bool,
 }
 
 impl<'a> ProbeObject<'a> {
     fn of(server: &'a ApiServer<'a>, resource: &str) -> Self {
         let name = format!("joinder-{}-probe-{}", server.case.run_id, server.node.index);
         let path = format!("{NAMESPACE_PATH}/{resource}/{name}");
-        Self { server, name, path }
+        Self {
+            server,
+            name,
+            path,
+            is_created: false,
+        }
     }
 
-    async fn apply(&self, mut object: Value) -> Result<Value, ApiError> {
+    async fn apply(&mut self, mut object: Value) -> Result<(), ApiError> {
         object["apiVersion"] = json!("v1");
         object["metadata"] = json!({"name": self.name, "namespace": "kube-system"});
         let path = format!("{}?fieldManager=joinder&force=true", self.path);
         let method = Method::Apply(object.to_string());
-        self.server.request(method, &path).await
+        self.server.request(method, &path).await?;
+        self.is_created = true;
+        Ok(())
     }
 
-    async fn issue_token(&self) -> Result<String, ApiError> {
+    async fn issue_token(&mut self) -> Result<String, ApiError> {
         self.apply(json!({"kind": "ServiceAccount"})).await?;
 
         let request = json!({"spec": {"expirationSeconds": TOKEN_SECONDS}});
@@ -165,14 +182,14 @@ impl<'a> ProbeObject<'a> {
     }
 
     /// Its own server may be the only one that can read it, so the others are only asked if that fails.
-    async fn remove(&self, trial: &Trial, others: &[ApiServer<'_>]) {
+    async fn remove(&self, others: &[ApiServer<'_>]) {
         for server in [self.server].into_iter().chain(others) {
             let result = server.request(Method::Delete, &self.path).await;
             if matches!(result, Ok(_) | Err(ApiError::Status { status: 404, .. })) {
                 return;
             }
         }
-        if matches!(trial, Trial::Made { .. }) {
+        if self.is_created {
             let events = &self.server.case.events;
             events.warn(format!("a probe could not delete its object {}", self.path));
         }

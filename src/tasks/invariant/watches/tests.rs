@@ -159,11 +159,11 @@ fn only_convergence_is_inconclusive_on_a_busy_machine() {
 fn a_watcher_outlives_a_restore() {
     let restored = || watching().publish(Event::Restored {}).writes(1, 2, 50);
 
-    let is_told =
+    let gets_410 =
         restored()
             .watches(Etcd, 2, &[Opened])
             .watches(Etcd, 2, &[Expired, Started(50), Opened]);
-    assert_judged(stays_silent(is_told, 12), Verdict::Pass, "");
+    assert_judged(stays_silent(gets_410, 12), Verdict::Pass, "");
 
     let text = "never delivered the write of 2 at revision 50, because it had already reached 101";
     assert_judged(stays_silent(restored(), 12), Verdict::Fail, text);

@@ -32,7 +32,7 @@ pub(super) enum WatchFlaw {
         missed: Box<KnownChange>,
         position: u64,
     },
-    /// The change came when the watch had long passed its revision, and no 410 has told the watcher.
+    /// The change came when the watch had long passed its revision, and the watcher got no 410.
     Diverged {
         missed: Box<KnownChange>,
         position: u64,
