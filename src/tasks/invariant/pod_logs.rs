@@ -86,7 +86,8 @@ fn find_setting_without_logs(cluster: &ReadyCluster) -> Option<&'static str> {
 
 async fn read_logs_through_each_api_server(ready: &ReadyCluster) -> ProbeResult {
     let objects = ready.list_objects(SYSTEM_PODS_PATH).await?;
-    let pods = choose_pod_on_each_node(&objects);
+    let nodes = ready.list_objects("/api/v1/nodes").await?;
+    let pods = choose_pod_on_each_node(&objects, &nodes);
 
     let mut requests = Vec::new();
     for server in ready
@@ -132,10 +133,11 @@ impl<'a> Pod<'a> {
     }
 }
 
-/// Prefers a running pod.
-fn choose_pod_on_each_node(objects: &[Value]) -> Vec<Pod<'_>> {
+/// Prefers a running pod. Those of a deleted node stay in the API for up to a minute, and are left out.
+fn choose_pod_on_each_node<'a>(objects: &'a [Value], nodes: &[Value]) -> Vec<Pod<'a>> {
+    let has_node = |pod: &Pod<'_>| nodes.iter().any(|it| it["metadata"]["name"] == pod.node);
     let mut by_node: BTreeMap<&str, Pod<'_>> = BTreeMap::new();
-    for pod in objects.iter().filter_map(Pod::parse) {
+    for pod in objects.iter().filter_map(Pod::parse).filter(has_node) {
         if by_node
             .get(pod.node)
             .is_none_or(|chosen| !chosen.is_running)
@@ -194,6 +196,22 @@ fn needs_binding(version: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use serde_json::json;
+
+    #[test]
+    fn the_pods_of_a_deleted_node_are_not_asked() {
+        let objects = ["cp-1", "cp-2"].map(|node| {
+            json!({
+                "metadata": {"name": format!("etcd-{node}")},
+                "spec": {"nodeName": node, "containers": [{"name": "etcd"}]},
+            })
+        });
+
+        let pods = choose_pod_on_each_node(&objects, &[json!({"metadata": {"name": "cp-1"}})]);
+
+        let names: Vec<&str> = pods.iter().map(|pod| pod.name).collect();
+        assert_eq!(names, ["etcd-cp-1"]);
+    }
 
     #[test]
     fn the_known_bug_needs_its_error_and_its_versions() {
