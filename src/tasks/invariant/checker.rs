@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use super::watched_cluster::WatchedClusterChecks;
 use super::{CaseSetup, Invariant, Invariants, Rule, RuleContext, RuleResult, Violation};
+use joinder_model::event::upstream::timeout::reports_timeout;
 use joinder_model::event::{Damage, EventRecord, Incident, Judgement, Verdict};
 use joinder_model::state::{ClusterState, UnwatchedMember};
 use joinder_system::time_range::TimeRange;
@@ -38,6 +39,8 @@ pub struct InvariantVerdict {
     pub was_starved: bool,
     /// Whether the violation is that something was too slow.
     pub is_timeout: bool,
+    /// Whether the last kubeadm on that node had ended with a timeout.
+    pub follows_kubeadm_timeout: bool,
     /// The harm that a violation shows, if a workflow can intend that.
     pub incident: Option<Incident>,
 }
@@ -246,6 +249,7 @@ impl InvariantVerdict {
         Self {
             was_starved: false,
             is_timeout: false,
+            follows_kubeadm_timeout: false,
             incident: None,
             invariant,
             node: None,
@@ -268,8 +272,11 @@ impl InvariantVerdict {
         }
 
         let recent_past = TimeRange::new(state.now.before(STARVATION_WINDOW), state.now);
+        let node = violation.node.as_ref().and_then(|it| state.nodes.get(it));
+        let kubeadm_error = node.and_then(|it| it.kubeadm_runs.last()?.error.as_deref());
         Self {
             was_starved: state.measurements.starvation.is_severe_during(recent_past),
+            follows_kubeadm_timeout: kubeadm_error.is_some_and(reports_timeout),
             ..Self::from_violation(context.invariant, violation)
         }
     }
@@ -281,6 +288,7 @@ impl InvariantVerdict {
             judgement: damage.to_judgement(),
             was_starved: false,
             is_timeout: false,
+            follows_kubeadm_timeout: false,
             incident: Some(damage.incident),
         }
     }

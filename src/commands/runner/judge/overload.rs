@@ -77,11 +77,16 @@ pub(super) fn explains_violation(violation: &InvariantVerdict, has_step_timed_ou
         Cause, LearnerFlag, Limits, SameList, StableLeader, Started, Truthful, WriteGap,
     };
 
+    // While other nodes still join, the violation stops the step before that has failed.
+    let follows_timeout =
+        has_step_timed_out || (violation.was_starved && violation.follows_kubeadm_timeout);
+
     match violation.invariant {
         _ if violation.judgement.damage().is_some() => false,
         SameList | LearnerFlag | WriteGap | StableLeader => violation.was_starved,
-        Limits | Cause => has_step_timed_out,
-        Started | Truthful => has_step_timed_out && violation.is_timeout,
+        Limits => has_step_timed_out,
+        Cause => follows_timeout,
+        Started | Truthful => follows_timeout && violation.is_timeout,
         _ => false,
     }
 }

@@ -67,6 +67,36 @@ fn a_plain_timeout_is_inconclusive_only_on_a_starved_machine() {
 }
 
 #[test]
+fn a_learner_that_a_timeout_has_left_is_inconclusive_even_if_it_stops_the_task() {
+    for (error, is_starved, expected) in [
+        ("context deadline exceeded", true, ResultCode::Inconclusive),
+        ("context deadline exceeded", false, ResultCode::Failed),
+        ("permission denied", true, ResultCode::Failed),
+    ] {
+        let mut record = Record::read("join-serial");
+        record.cut_during_a_join(&mut Rng::with_seed(0));
+        let mut samples = record.voter_samples();
+        if is_starved {
+            record.starve_since(&stamp_of(&record.0[0]));
+        }
+        for started in record.running_kubeadms() {
+            record.finish_kubeadm(&started, Some(error));
+        }
+        for _ in 0..4 {
+            record.sample(&mut samples, is_starved);
+        }
+
+        let (task, took) = (record.last("task-started"), json!({"secs": 1, "nanos": 0}));
+        record.push(1, json!({"type": "task-finished", "index": task["index"], "name": task["name"], "outcome": {"is": "stopped"}, "counts": false, "took": took}));
+        record.push(1, json!({"type": "case-finished", "index": 1, "failed": null, "undecided": false, "left": false, "took": took}));
+
+        let result = record.judge();
+        let code = decide_exit_code(result.conclusions(), InconclusivePolicy::Report);
+        assert_eq!(code, expected, "{error}, starved: {is_starved}: {result:?}");
+    }
+}
+
+#[test]
 fn starvation_does_not_explain_a_wrong_result() {
     for name in [
         "breaks-leader",
