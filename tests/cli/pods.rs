@@ -14,6 +14,7 @@ use tempfile::TempDir;
 use crate::assertions::assert_contains;
 use crate::support::{assert_exit_code, command, stderr_of, stdout_of};
 
+const FAKE_KUBECTL: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/scripts/support/fake-kubectl");
 /// Each round leaves a line in `$MARKS/started`. The second round of each pod waits while there is a file `$MARKS/hold`.
 const WORKFLOW: &str = "
 version: 1
@@ -48,8 +49,7 @@ impl Rig {
         for folder in ["bin", "cluster", "home"] {
             fs::create_dir(rig.path(folder)).expect("created");
         }
-        let kubectl = concat!(env!("CARGO_MANIFEST_DIR"), "/scripts/support/fake-kubectl");
-        symlink(kubectl, rig.path("bin/kubectl")).expect("linked");
+        symlink(FAKE_KUBECTL, rig.path("bin/kubectl")).expect("linked");
 
         rig.write("home/w.yaml", WORKFLOW);
         rig.write("home/imported.yaml", IMPORTED);
@@ -138,10 +138,9 @@ impl Rig {
 }
 
 impl Drop for Rig {
-    /// Ends the pods of a test that has failed.
+    /// Ends the pods of a test that has failed, or whose kubectl refuses to.
     fn drop(&mut self) {
-        let mut kubectl = Command::new(self.path("bin/kubectl"));
-        let _ = kubectl
+        let _ = Command::new(FAKE_KUBECTL)
             .args(["delete", "job"])
             .env("FAKE_CLUSTER", self.path("cluster"))
             .status();
