@@ -34,7 +34,7 @@ tasks:
 - name: join
   timeout: 5m
   join: {nodes: secondaries}
-  breaks: {nodes: secondaries, harm: [crash, outage, failed-kubeadm, unstarted-learner]}
+  breaks: {nodes: secondaries, harm: [crash, outage, members-disagree, failed-kubeadm, unstarted-learner]}
   faults:
   - {id: second, on: {phase: kubelet-start, node: cp3}, do: {pause: {what: kubeadm, nodes: cp3}}, until: 4s}
   - {id: learns, on: {call: MemberPromote, node: cp2}, do: {refuse: {times: 20}}}
