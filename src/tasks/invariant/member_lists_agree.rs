@@ -88,12 +88,20 @@ impl Rule for MemberListsAgree {
             let actual = mention_disagreement(agreements, self.longest_disagreement);
             return RuleResult::held(actual, self.last_agreement_evidence.clone());
         }
+        let state = context.state;
+        let is_intended =
+            |node: &String| (state.intents).covers(Harm::MembersDisagree, node, state.whole_case());
+        if state.nodes.keys().any(is_intended) {
+            return RuleResult::NotApplicable(
+                "no two lists agreed, which the workflow intends".into(),
+            );
+        }
         // No two lists ever agreed. After a successful join, there should have been two voters to compare.
         if self.has_control_plane_joined {
             return RuleResult::Inconclusive("no two voters returned their lists".into());
         }
 
-        match context.state.max_voters {
+        match state.max_voters {
             0 => context.result_if_etcd_gave_no_evidence("no voter returned a list"),
             1 => RuleResult::NotApplicable(ONE_VOTER.into()),
             _ => RuleResult::NotApplicable("there were never two working voters".into()),
@@ -171,7 +179,7 @@ fn are_voters_in_each_others_lists(first: &Voter<'_>, second: &Voter<'_>) -> boo
 mod tests {
     use crate::invariant::Invariant;
     use crate::invariant::event_fixture::EventFixture;
-    use joinder_model::event::{FaultStatus, Verdict};
+    use joinder_model::event::{FaultStatus, Harm, Verdict};
 
     const INVARIANT: Invariant = Invariant::SameList;
 
@@ -181,6 +189,19 @@ mod tests {
             .lists_voters(1, &[1, 2, 3])
             .lists_voters(2, &[1, 2])
             .lists_voters(3, &[1, 2, 3])
+    }
+
+    #[test]
+    fn an_intended_disagreement_explains_that_no_lists_agreed() {
+        for (harm, verdict) in [
+            (Harm::MembersDisagree, Verdict::NotApplicable),
+            (Harm::Crash, Verdict::Inconclusive),
+        ] {
+            let joins =
+                |events: EventFixture| events.lists_voters(1, &[1, 2]).does_not_answer(2).joined(2);
+            let events = EventFixture::new(2).declares(&[2], harm, joins);
+            assert_eq!(events.verdict(INVARIANT), verdict);
+        }
     }
 
     #[test]
