@@ -1,15 +1,19 @@
 //! Which events begin and end an intent.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use super::{ClusterState, Intent, MemberHistory};
 use crate::event::upstream::kubeadm_args::KubeadmArgs;
 use crate::event::{
     CallKind, CallOutcome, ClientCall, Event, EventRecord, Harm, IntentSource, MemberId,
-    MemberStatus, NodeChange, Operation, WatchNotice,
+    MemberStatus, NodeChange, Notice, Operation, WatchNotice,
 };
 use joinder_system::clock::Stamp;
 use joinder_system::time_range::TimeRange;
+
+/// How long a new kubelet may need to remove the static pods of the old one.
+const KUBELET_TAKEOVER: Duration = Duration::from_secs(30);
 
 impl ClusterState {
     /// The state must already include the event.
@@ -50,6 +54,11 @@ impl ClusterState {
                     self.end_intents(&IntentSource::Upgrade, Some(node));
                 }
             }
+            Event::Noticed {
+                node,
+                observed_at,
+                notice: Notice::ProcessStarted { component, .. },
+            } if component == "kubelet" => self.track_kubelet_start(node, *observed_at),
             Event::NodeUp { node, .. } => self.end_intents_on_former_container(node),
             Event::NodeChanged {
                 change: NodeChange::Removed,
@@ -78,6 +87,9 @@ impl ClusterState {
     fn end_intents(&mut self, source: &IntentSource, node: Option<&str>) {
         for intent in self.intents.release(source, node, self.now) {
             self.note_change_of_intent(&intent.node, intent.harm);
+            if *source == IntentSource::Upgrade {
+                self.node_mut(&intent.node).awaits_new_kubelet = true;
+            }
             if intent.harm == Harm::LostWrites
                 && !matches!(source, IntentSource::Expectation { .. })
             {
@@ -105,9 +117,9 @@ impl ClusterState {
     }
 
     fn discard_writes(&mut self, source: &IntentSource, since: Stamp) {
+        let time = TimeRange::new(since, self.now);
         for node in self.nodes.keys() {
-            self.intents
-                .discard_writes(source, node, TimeRange::new(since, self.now));
+            self.intents.add(source, node, Harm::LostWrites, time);
         }
         self.client_history.restart_registers(self.now);
     }
@@ -141,6 +153,16 @@ impl ClusterState {
             self.give_up_cluster_if_all_are_reset();
         } else if is_intended && args.changes_cluster() && args.upgrade_subcommand().is_some() {
             self.intend_by_kubeadm(&IntentSource::Upgrade, node, &[Harm::Kill]);
+        }
+    }
+
+    /// An upgrade ends with a new kubelet. If that computes other UIDs for the static pods, it kills them: kubernetes/kubernetes#116080.
+    fn track_kubelet_start(&mut self, node: &str, start: Stamp) {
+        if std::mem::take(&mut self.node_mut(node).awaits_new_kubelet) {
+            let end = start.after(self.extend_for_slow_machine(KUBELET_TAKEOVER));
+            let time = TimeRange::new(start, end);
+            self.intents
+                .add(&IntentSource::Upgrade, node, Harm::Kill, time);
         }
     }
 

@@ -130,9 +130,9 @@ impl Intents {
         released
     }
 
-    /// Records a loss of writes that is done at once.
-    pub(super) fn discard_writes(&mut self, source: &IntentSource, node: &str, time: TimeRange) {
-        self.begin(source, node, Harm::LostWrites, time.start);
+    /// Records an intent whose time of release is known already.
+    pub(super) fn add(&mut self, source: &IntentSource, node: &str, harm: Harm, time: TimeRange) {
+        self.begin(source, node, harm, time.start);
         if let Some(intent) = self.0.last_mut() {
             intent.released = Some(time.end);
         }

@@ -148,6 +148,8 @@ pub struct NodeState {
     etcd_processes: VecDeque<EtcdProcess>,
 
     pub kubeadm_runs: Vec<KubeadmRun>,
+    /// Whether no kubelet has started since an intended `kubeadm upgrade`.
+    pub(super) awaits_new_kubelet: bool,
     /// Whether a `kubeadm join` is running on it.
     pub is_joining: bool,
     pub last_join_ended: Option<Stamp>,

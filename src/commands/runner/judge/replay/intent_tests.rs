@@ -292,3 +292,35 @@ fn a_declaration_that_has_ended_too_early_is_pointed_out() {
         "{advice}"
     );
 }
+
+#[test]
+fn only_the_kubelet_that_follows_an_upgrade_may_kill_etcd() {
+    // Each wait has 4 s.
+    let fails = |happenings: &str| {
+        let mut record = Scenario::new(RUNS[0]).after_joins;
+        let mut samples = record.voter_samples();
+        let node = samples[0]["node"].clone();
+        for happening in happenings.split(' ') {
+            let seen = record.now();
+            match happening {
+                "upgrade" => {
+                    let argv = ["kubeadm", "upgrade", "node"];
+                    let started = json!({"type": "kubeadm-started", "node": node, "argv": argv});
+                    record.push(1, started.clone());
+                    record.finish_kubeadm(&started, None);
+                }
+                "kubelet" => record.push(1, json!({"type": "noticed", "node": node, "seen": seen, "notice": "process-started", "component": "kubelet", "times": 2})),
+                "kill" => record.push(1, json!({"type": "noticed", "node": node, "seen": seen, "notice": "etcd-ended", "end": {"is": "killed"}})),
+                waits => (0..waits.parse().expect("a number")).for_each(|_| record.sample(&mut samples, false)),
+            }
+        }
+        let failure = record.judge().first_failure;
+        failure.is_some_and(|failure| failure.contains("no-etcd-crash"))
+    };
+
+    assert!(!fails("upgrade 10 kubelet 1 kill"));
+    assert!(fails("upgrade 1 kill"));
+    assert!(fails("kubelet 1 kill"));
+    assert!(fails("upgrade 1 kubelet 10 kill"));
+    assert!(fails("upgrade 1 kubelet 10 kubelet 1 kill"));
+}
