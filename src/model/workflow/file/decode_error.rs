@@ -237,7 +237,30 @@ impl de::Error for DecodeError {
     }
 }
 
+/// Each kind of harm whose invariant has a name that is easily taken for it.
+const HARM_AND_INVARIANT: [(Harm, &str); 7] = [
+    (Harm::LostWrites, "damage-lost-writes"),
+    (Harm::SecondCluster, "one-cluster"),
+    (Harm::Crash, "no-etcd-crash"),
+    (Harm::Alarm, "no-alarm"),
+    (Harm::StaleReads, "fresh-reads"),
+    (Harm::BrokenWatch, "complete-watches"),
+    (Harm::WrongAnswers, "any-api-server"),
+];
+
 fn advise_on_unknown_value(value: &str, known: &[&'static str]) -> String {
+    for (harm, invariant) in HARM_AND_INVARIANT {
+        let harm = harm.as_str();
+        if value == invariant && known.contains(&harm) {
+            return format!("that is an invariant; the harm that it reports is {harm:?}");
+        }
+        if value == harm && known.contains(&invariant) {
+            return format!(
+                "that is a kind of harm, for a task's `breaks`; the invariant that reports it is {invariant:?}"
+            );
+        }
+    }
+
     // Verdicts have these names, but most of them are no invariant.
     let mut kinds_of_damage = Harm::DAMAGE.into_iter();
     if let Some(damage) = kinds_of_damage.find(|it| it.check_id().is_invariant(value)) {

@@ -1,0 +1,4 @@
+version: 2
+invariants: {off: [stale-reads]}
+tasks:
+- init: {}
