@@ -7,7 +7,7 @@ use super::{ClusterState, Intent, MemberHistory};
 use crate::event::upstream::kubeadm_args::KubeadmArgs;
 use crate::event::{
     CallKind, CallOutcome, ClientCall, Event, EventRecord, Harm, IntentSource, MemberId,
-    MemberStatus, NodeChange, Notice, Operation, WatchNotice,
+    MemberStatus, NodeChange, Notice, Operation, ProcessEnd, WatchNotice,
 };
 use joinder_system::clock::Stamp;
 use joinder_system::time_range::TimeRange;
@@ -59,6 +59,15 @@ impl ClusterState {
                 observed_at,
                 notice: Notice::ProcessStarted { component, .. },
             } if component == "kubelet" => self.track_kubelet_start(node, *observed_at),
+            // The new kubelet kills the old pod only once.
+            Event::Noticed {
+                node,
+                notice:
+                    Notice::EtcdEnded {
+                        end: ProcessEnd::Killed,
+                    },
+                ..
+            } => (self.intents).release_early(&IntentSource::Upgrade, node, self.now),
             Event::NodeUp { node, .. } => self.end_intents_on_former_container(node),
             Event::NodeChanged {
                 change: NodeChange::Removed,
@@ -144,6 +153,7 @@ impl ClusterState {
 
     fn track_kubeadm_start(&mut self, node: &str, args: &KubeadmArgs<'_>, is_intended: bool) {
         if args.setup().is_some() {
+            self.node_mut(node).awaits_new_kubelet = false;
             let is_reset_of_node =
                 |intent: &Intent| intent.source == IntentSource::Reset && intent.node == node;
             self.intents.recover(self.now, is_reset_of_node);

@@ -138,6 +138,15 @@ impl Intents {
         }
     }
 
+    /// Releases now what [`Self::add`] has recorded with a later time.
+    pub(super) fn release_early(&mut self, source: &IntentSource, node: &str, time: Stamp) {
+        for intent in &mut self.0 {
+            if intent.source == *source && intent.node == node {
+                intent.released = intent.released.map(|released| released.min(time));
+            }
+        }
+    }
+
     /// Records a sign of life from `time`, which ends the intents that `is_proof_for` accepts and that were released before.
     pub(super) fn recover(&mut self, time: Stamp, is_proof_for: impl Fn(&Intent) -> bool) {
         for intent in &mut self.0 {

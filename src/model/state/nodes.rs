@@ -148,7 +148,7 @@ pub struct NodeState {
     etcd_processes: VecDeque<EtcdProcess>,
 
     pub kubeadm_runs: Vec<KubeadmRun>,
-    /// Whether no kubelet has started since an intended `kubeadm upgrade`.
+    /// Whether no kubelet has started since an intended `kubeadm upgrade` of this installation.
     pub(super) awaits_new_kubelet: bool,
     /// Whether a `kubeadm join` is running on it.
     pub is_joining: bool,

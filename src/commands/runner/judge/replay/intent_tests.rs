@@ -303,8 +303,8 @@ fn only_the_kubelet_that_follows_an_upgrade_may_kill_etcd() {
         for happening in happenings.split(' ') {
             let seen = record.now();
             match happening {
-                "upgrade" => {
-                    let argv = ["kubeadm", "upgrade", "node"];
+                "upgrade" | "init" => {
+                    let argv = ["kubeadm", happening, "node"];
                     let started = json!({"type": "kubeadm-started", "node": node, "argv": argv});
                     record.push(1, started.clone());
                     record.finish_kubeadm(&started, None);
@@ -323,4 +323,6 @@ fn only_the_kubelet_that_follows_an_upgrade_may_kill_etcd() {
     assert!(fails("kubelet 1 kill"));
     assert!(fails("upgrade 1 kubelet 10 kill"));
     assert!(fails("upgrade 1 kubelet 10 kubelet 1 kill"));
+    assert!(fails("upgrade 1 kubelet 1 kill 1 kill"));
+    assert!(fails("upgrade 1 init 1 kubelet 1 kill"));
 }
