@@ -6,9 +6,12 @@ use serde_json::json;
 use super::finished_call::NO_REVISION;
 use crate::http_client::HttpResponse;
 use joinder_model::event::{Change, ListedObjects};
+use joinder_model::text::style::shorten_middle;
 
 pub(super) const COLLECTION_PATH: &str = "/api/v1/namespaces/kube-system/configmaps";
 const LABEL: &str = "io.joinder.clients";
+/// A failed list is recorded once a second, and its error can name each object.
+const MAX_ERROR_CHARS: usize = 300;
 
 /// The objects of one run.
 pub(super) struct ConfigMaps {
@@ -115,7 +118,7 @@ impl ApiObject {
 /// The error says why the response is no list.
 pub(super) fn parse_list(response: &HttpResponse) -> Result<ListedObjects, String> {
     if response.status != 200 {
-        return Err(response.describe_error());
+        return Err(shorten_middle(&response.describe_error(), MAX_ERROR_CHARS));
     }
     let list: ApiObject =
         serde_json::from_str(&response.body).map_err(|error| error.to_string())?;
@@ -156,6 +159,14 @@ mod tests {
             parse_list(&HttpResponse { status: 200, body }),
             Ok(expected)
         );
+    }
+
+    #[test]
+    fn a_long_error_is_shortened() {
+        let body = format!(r#"{{"message": "{}"}}"#, "cannot decrypt; ".repeat(1000));
+
+        let error = parse_list(&HttpResponse { status: 500, body }).expect_err("no list");
+        assert!(error.starts_with("500 cannot decrypt") && error.len() < 400);
     }
 
     #[test]
