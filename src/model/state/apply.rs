@@ -24,6 +24,7 @@ impl ClusterState {
     pub fn apply(&mut self, entry: &EventRecord) -> Vec<Event> {
         self.now = entry.time;
         if entry.event.begins_cluster() {
+            self.cluster_began = self.now;
             self.forget_leader();
             self.client_history.reads.restart(self.now);
         }

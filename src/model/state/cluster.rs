@@ -111,6 +111,8 @@ pub struct ClusterState {
     pub has_kubeadm: bool,
     pub last_unseen_kubeadm: Option<UnseenKubeadm>,
     pub init_ended: Option<Stamp>,
+    /// When the latest etcd cluster began, for example with a restore.
+    pub cluster_began: Stamp,
     /// The first control plane at the end of `init`; `None` if it was not inspected.
     pub first_control_plane: Option<Arc<Collected<Box<Inspection>>>>,
     /// Number of joins that began; for etcd without Kubernetes, number of learners added, and number promoted.

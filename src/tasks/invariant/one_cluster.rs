@@ -177,7 +177,7 @@ fn find_other_node_in<'a>(
 mod tests {
     use crate::invariant::Invariant;
     use crate::invariant::event_fixture::EventFixture;
-    use joinder_model::event::Verdict;
+    use joinder_model::event::{Event, Verdict};
 
     const INVARIANT: Invariant = Invariant::OneCluster;
 
@@ -191,6 +191,15 @@ mod tests {
             (verdict, actual.as_str()),
             (Verdict::Fail, "cp-3 is in cluster bad, but cp-1 is in c1")
         );
+    }
+
+    #[test]
+    fn silence_after_a_restore_says_since_when() {
+        let events = working_cluster().initialized().publish(Event::Restored {});
+
+        let (verdict, actual) = events.judge(INVARIANT);
+        assert_eq!(verdict, Verdict::Inconclusive);
+        assert!(actual.contains("since a new cluster began at"), "{actual}");
     }
 
     /// All three members have committed 600 entries.

@@ -110,6 +110,9 @@ impl RuleContext<'_> {
 
         if watched_after_init < self.state.extend_for_slow_machine(TIME_TO_FIRST_EVIDENCE) {
             RuleResult::NotApplicable("the case ended right after init".into())
+        } else if Some(self.state.cluster_began) > self.state.init_ended {
+            let began = self.state.format_time(self.state.cluster_began);
+            RuleResult::Inconclusive(format!("{reason} since a new cluster began at {began}"))
         } else {
             RuleResult::Inconclusive(reason.into())
         }
