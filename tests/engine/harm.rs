@@ -93,6 +93,25 @@ async fn writes_are_read_back_before_all_nodes_are_reset() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_later_outage_hides_no_loss() {
+    let loss = format!("{{name: loss, {FORGET}}}");
+    let kill = "{on: {after: 0s}, do: {kill: {what: etcd, nodes: control-planes}}}";
+    let unhealed = "{name: early, fault: {do: {kill: {what: etcd, nodes: cp2}}}}";
+
+    for outage in [
+        "{name: down, exec: {nodes: cp1, command: [lose-quorum]}, breaks: {nodes: cp2, harm: [outage]}}",
+        "{name: down, fault: {do: {kill: {what: etcd, nodes: control-planes}}}}",
+        &format!("{{name: down, wait: {{time: 2s}}, faults: [{kill}]}}"),
+    ] {
+        for earlier in [LATER, unhealed] {
+            let run = run("", &[WAIT, earlier, &loss, outage]).await;
+
+            run.assert_first_failure("damage-lost-writes");
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn writes_that_cannot_be_read_from_a_living_cluster_are_inconclusive() {
     let rig = Rig::new();
     rig.nodes

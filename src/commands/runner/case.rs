@@ -290,6 +290,8 @@ impl TaskSequence<'_> {
             let limit = RECOVERY_TIME;
             self.read_back(ReadBack::BeforeLoss { limit }, context)
                 .await;
+        } else if task.may_cause_outage() {
+            self.read_back(ReadBack::BeforeOutage, context).await;
         }
 
         // Boxed, because the steps' futures are nested almost as deeply as the compiler allows.

@@ -13,7 +13,7 @@ pub(super) const INFO: InvariantInfo = InvariantInfo {
     requirement: "all voters hold the same member list within 3s of a change",
     evidence: "each voter's own list: IDs, names, peer URLs, learner flags",
     tolerance: "two lists differ for 3 s, in two samples each: a change spreads with the log, and on two busy cores that has taken more than 1 s",
-    inconclusive_if: "a control-plane node joined, but no two voters returned their lists",
+    inconclusive_if: "a control-plane node joined, but no two voters returned their lists, and no declared disagreement explains that",
     origin: "etcd-io/etcd#19557, #20995",
     advice: "compare `etcdctl member list` on these nodes, and change no member until they agree",
     needs_all_samples: true,
@@ -91,14 +91,17 @@ impl Rule for MemberListsAgree {
         let state = context.state;
         let is_intended =
             |node: &String| (state.intents).covers(Harm::MembersDisagree, node, state.whole_case());
-        if state.nodes.keys().any(is_intended) {
-            return RuleResult::NotApplicable(
-                "no two lists agreed, which the workflow intends".into(),
-            );
-        }
         // No two lists ever agreed. After a successful join, there should have been two voters to compare.
         if self.has_control_plane_joined {
-            return RuleResult::Inconclusive("no two voters returned their lists".into());
+            let undeclared = state
+                .voter_nodes()
+                .into_iter()
+                .filter(|it| !is_intended(it));
+            return if undeclared.count() < 2 && state.nodes.keys().any(is_intended) {
+                RuleResult::NotApplicable("no two lists agreed, which the workflow intends".into())
+            } else {
+                RuleResult::Inconclusive("no two voters returned their lists".into())
+            };
         }
 
         match state.max_voters {

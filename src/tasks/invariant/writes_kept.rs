@@ -10,15 +10,17 @@ use crate::expect::find_lost_writes;
 use crate::step::CaseContext;
 use joinder_cluster::observe::{ReadBackError, read_back_writes};
 use joinder_model::event::{
-    CallKind, CallOutcome, Event, EventRecord, FinalRead, ProbeFailure, ProbeResult,
+    CallKind, CallOutcome, Event, EventRecord, FinalRead, Harm, ProbeFailure, ProbeResult,
 };
+use joinder_model::state::ClusterState;
 use joinder_system::clock::human_duration;
 use joinder_system::time_range::TimeRange;
+use joinder_system::wait::timeout;
 
 pub(super) const INFO: InvariantInfo = InvariantInfo {
     requirement: "etcd has each write that it has acknowledged",
-    evidence: "all keys of joinder's clients, read back before the cluster ends, before a task that discards writes, and after one that has failed or has changed members; in a watched cluster every 10 s",
-    tolerance: "30 s for etcd to respond, less what `alive-at-end` has waited; one attempt during an intended outage; not after a split that `off` or `violated` accepts, because the keys may be read from the wrong cluster",
+    evidence: "all keys of joinder's clients, read back before the cluster ends, before a task that discards writes, has a fault or declares harm, and after one that has failed or has changed members; in a watched cluster every 10 s",
+    tolerance: "30 s for etcd to respond, less what `alive-at-end` has waited; one attempt during an intended outage, of 1 s before a further fault or declaration; not after a split that `off` or `violated` accepts, because the keys may be read from the wrong cluster",
     inconclusive_if: "no write was acknowledged; or the keys could not be read, and that is no matter for `alive-at-end`",
     origin: "etcd-io/etcd#14370",
     advice: "look for `unsafe-no-fsync`, a disk that ignores fsync, or a member that began a cluster from old data",
@@ -28,6 +30,8 @@ pub(super) const INFO: InvariantInfo = InvariantInfo {
 
 /// A watched cluster is read every 10 s, so this allows for a few reads that fail.
 const MAX_TIME_OF_UNREAD_WRITES: Duration = Duration::from_secs(40);
+/// How long a read may hold up the next task while a member is down or slow on purpose.
+const MAX_DELAY_OF_OUTAGE: Duration = Duration::from_secs(1);
 
 #[derive(Default)]
 pub(super) struct WritesKept {
@@ -111,6 +115,8 @@ fn check_read(read: &FinalRead, seq: u64, context: &RuleContext) -> Result<RuleR
 pub enum ReadBack {
     /// A later outage might keep them from being read. Nothing follows from a read that fails.
     AfterTask,
+    /// The same, but a wait must not prolong what the workflow is doing to a member.
+    BeforeOutage,
     /// This is the last chance, and etcd gets this long to respond.
     BeforeLoss { limit: Duration },
     /// The same, but an etcd without a quorum is left to `alive-at-end`.
@@ -130,7 +136,11 @@ pub async fn probe_writes(prober: Prober<'_>, occasion: ReadBack) {
     }
 
     match occasion {
-        ReadBack::AfterTask => {
+        ReadBack::BeforeOutage if events.read_state(|state| is_disturbed(&state.cluster)) => {
+            let attempt = timeout(MAX_DELAY_OF_OUTAGE, attempt_read(prober.case));
+            prober.stop.soft.run_until_cancelled(attempt).await;
+        }
+        ReadBack::AfterTask | ReadBack::BeforeOutage => {
             let attempt = attempt_read(prober.case);
             prober.stop.soft.run_until_cancelled(attempt).await;
         }
@@ -139,6 +149,14 @@ pub async fn probe_writes(prober: Prober<'_>, occasion: ReadBack) {
             prober.run(Invariant::WritesKept, probe).await;
         }
     }
+}
+
+fn is_disturbed(state: &ClusterState) -> bool {
+    let is_harmed = |node: &String| {
+        let mut kinds = [Harm::Outage, Harm::Lag].into_iter();
+        kinds.any(|harm| state.intents.is_in_force(harm, node))
+    };
+    state.voter_nodes().iter().any(is_harmed)
 }
 
 async fn wait_for_read(prober: Prober<'_>, limit: Duration, occasion: ReadBack) -> ProbeResult {

@@ -99,6 +99,13 @@ impl Task {
         })
     }
 
+    /// Whether it, or its group, has a fault or declares harm, after which etcd may never respond again.
+    pub fn may_cause_outage(&self) -> bool {
+        self.with_group_tasks().any(|task| {
+            task.breaks.is_some() || !task.faults.is_empty() || matches!(task.step, Step::Fault(_))
+        })
+    }
+
     /// Whether it, or its group, adds, replaces or restarts members.
     pub fn changes_members(&self) -> bool {
         self.with_group_tasks().any(|task| {

@@ -124,7 +124,7 @@ fn conclude(subjects: impl IntoIterator<Item = (&'static str, Vec<Trial>)>) -> T
         Err(ProbeFailure::NotApplicable(exemption))
     } else {
         Ok(format!(
-            "each API server accepts {}",
+            "each API server that responds accepts {}",
             successes.join(", and ")
         ))
     };
