@@ -114,6 +114,17 @@ fn an_account_shows_its_evidence_and_guesses_no_cause() {
 }
 
 #[test]
+fn an_account_has_the_declarations_for_all_of_its_failures() {
+    let text = account_after("loss-and-crash", |event| vec![event]);
+
+    assert!(
+        text.contains("\"write for a while\" or a later one"),
+        "{text}"
+    );
+    assert!(text.contains("if task \"kill etcd\" does this"), "{text}");
+}
+
+#[test]
 fn a_restart_of_a_worker_stops_no_etcd() {
     let text = account_after("worker-restart", |event| vec![event]);
 

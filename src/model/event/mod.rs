@@ -69,7 +69,7 @@ pub use saved_logs::{LOGS_DIRECTORY, LoggedError, SavedLogs};
 pub use types::{Event, EventRecord, MemberMilestone};
 pub use upstream::etcd::EtcdLogMessage;
 pub use verdict::StepFailure;
-pub use verdict::{Judgement, Outcome, Verdict};
+pub use verdict::{Declaration, Judgement, Outcome, Verdict};
 pub use watcher_report::{Change, WatchStep, WatcherId, WatcherReport};
 
 /// Version of the event stream's format, in its first event. Increased when readers have to change.

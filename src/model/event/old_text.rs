@@ -3,7 +3,7 @@
 
 use serde::{Deserialize, Deserializer};
 
-use super::{CheckId, Harm, Judgement, StepFailure, Verdict};
+use super::{CheckId, Declaration, Harm, Judgement, StepFailure, Verdict};
 
 /// Separates what a violated invariant has seen from the way to accept that.
 const ADVICE_INTRODUCTION: &str = ". If that is intended, ";
@@ -32,6 +32,7 @@ struct StoredJudgement {
     nodes: Option<Vec<String>>,
     #[serde(default)]
     advice: Vec<String>,
+    declaration: Option<Declaration>,
     #[serde(default)]
     shows_known_bug: bool,
     #[serde(default)]
@@ -52,6 +53,7 @@ impl<'de> Deserialize<'de> for Judgement {
             evidence: stored.evidence,
             nodes: stored.nodes.unwrap_or_default(),
             advice: stored.advice,
+            declaration: stored.declaration,
             shows_known_bug: stored.shows_known_bug,
             shows_intended_harm: stored.shows_intended_harm,
             unenforced: stored.unenforced,

@@ -114,6 +114,9 @@ pub struct Judgement {
     /// What to do about a failure, in order.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub advice: Vec<String>,
+    /// The line of `advice` that says how a task can declare this harm.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub declaration: Option<Declaration>,
     /// Whether it is about an entry of `knownBad`, and the task has failed as that says.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub shows_known_bug: bool,
@@ -123,6 +126,13 @@ pub struct Judgement {
     /// In a cluster that is only watched, `verdict` is "not applicable", so that it counts nowhere. This is what it would be otherwise.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub unenforced: Option<Verdict>,
+}
+
+/// How a task can declare harm. It includes the harm that was found in that task before.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Declaration {
+    pub task_index: usize,
+    pub advice: String,
 }
 
 impl Judgement {
@@ -142,6 +152,7 @@ impl Judgement {
             evidence: Vec::new(),
             nodes: Vec::new(),
             advice: Vec::new(),
+            declaration: None,
             shows_known_bug: false,
             shows_intended_harm: false,
             unenforced: None,

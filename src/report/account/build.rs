@@ -1,5 +1,7 @@
 //! Puts the account together, and makes it fit on a screen.
 
+use std::collections::BTreeMap;
+
 use super::cause::{ASK_EXPLAIN, add_cause, diagnose_failure, find_warning};
 use super::components::{
     ComponentStatus, describe_statuses, list_statuses, name_components, quote_new_errors,
@@ -142,10 +144,31 @@ fn build(case: &Case, failures: &[Failure<'_>]) -> Option<Account> {
     account.offline = describe_refused_traffic(case);
     let diagnoses = diagnose_failure(case, first, command, &nodes);
     add_cause(&mut account, case, first, command, &diagnoses);
+    // A cause brings its own repair, which needs the room.
+    if account.cause.is_empty() {
+        add_declarations(&mut account, failures);
+    }
 
     let commands = list_commands_in_headline(case, first);
     let selector = EventSelector::new(case, first, concerned_nodes(first, &nodes), &commands);
     Some(add_events(&account, &selector, find_warning(&diagnoses)))
+}
+
+/// The other failures are only named, but the case needs their lines for `breaks` to pass. Each task gets its latest one.
+fn add_declarations(account: &mut Account, failures: &[Failure<'_>]) {
+    let mut checks: Vec<_> = failures.iter().filter_map(|it| it.check).collect();
+    checks.sort_by_key(|check| check.time);
+
+    let mut by_task: BTreeMap<usize, &String> = BTreeMap::new();
+    for declaration in checks.iter().flat_map(|it| &it.judgement.declaration) {
+        let advice = &declaration.advice;
+        let earlier = by_task.insert(declaration.task_index, advice);
+        let mut lines = account.next.iter_mut();
+        match lines.find(|line| *line == earlier.unwrap_or(advice)) {
+            Some(line) => line.clone_from(advice),
+            None => account.next.push(advice.clone()),
+        }
+    }
 }
 
 /// Returns the account with the most detailed events that fit on the screen.

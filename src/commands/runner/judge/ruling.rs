@@ -3,7 +3,7 @@
 use super::case_facts::{CaseFacts, Finding};
 use super::decided_task::{DecidedTask, TaskFailure};
 use super::overload;
-use joinder_model::event::{Harm, Incident, Judgement};
+use joinder_model::event::{Declaration, Harm, Incident, Judgement};
 use joinder_model::state::ClusterState;
 use joinder_tasks::expect::KnownBad;
 use joinder_tasks::invariant::InvariantVerdict;
@@ -161,11 +161,11 @@ pub(super) fn add_advice(
             earlier.name
         ));
     }
-    judgement.advice.push(format!(
-        "if task {:?} does this on purpose, give it `{}`",
-        task.name,
-        Breaks::suggest(task.breaks.as_ref(), &in_same_task, state)
-    ));
+    let latest_task = facts.find_task_at(state.now, plan);
+    let is_latest_task = latest_task.is_some_and(|latest| latest.index == task.index);
+    let declaration = suggest_declaration(task, is_latest_task, &in_same_task, state);
+    judgement.advice.push(declaration.advice.clone());
+    judgement.declaration = Some(declaration);
 
     let invariant = finding.verdict.invariant;
     let may_outlast_task =
@@ -177,6 +177,32 @@ pub(super) fn add_advice(
         ));
     }
     judgement
+}
+
+fn suggest_declaration(
+    task: &Task,
+    is_latest_task: bool,
+    incidents: &[&Incident],
+    state: &ClusterState,
+) -> Declaration {
+    // A probe cannot tell when a wrong answer began, and a read cannot tell how long after a write it was lost.
+    let is_only = |harm| incidents.iter().all(|incident| incident.harm == harm);
+    let or_other = if is_only(Harm::WrongAnswers) {
+        " or an earlier one"
+    } else if is_only(Harm::LostWrites) && !is_latest_task {
+        " or a later one"
+    } else {
+        ""
+    };
+
+    let line = Breaks::suggest(task.breaks.as_ref(), incidents, state);
+    Declaration {
+        task_index: task.index,
+        advice: format!(
+            "if task {:?}{or_other} does this on purpose, give it `{line}`",
+            task.name
+        ),
+    }
 }
 
 /// The task before `task`, if that declares the incident's kind of harm.
