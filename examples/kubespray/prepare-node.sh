@@ -9,6 +9,6 @@ ln -s ssl /etc/kubernetes/pki
 # It would override Kubespray's unit.
 rm /etc/systemd/system/kubelet.service.d/10-kubeadm.conf
 
-cp /usr/bin/kubeadm /usr/bin/etcdctl /usr/local/bin/
+cp /usr/bin/kubeadm /usr/bin/etcdctl /usr/bin/etcdutl /usr/local/bin/
 for binary in kubelet kubectl; do cp /usr/bin/$binary "/opt/releases/$binary-$1-$arch"; done
 cp /kind/store/*/snapshots/*/fs/usr/local/bin/etcd "/opt/releases/etcd-v$2-linux-$arch/"
