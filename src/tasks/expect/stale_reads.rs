@@ -395,16 +395,14 @@ fn find_linearization(
         .copied()
         .map(to_linearizability_call)
         .collect();
-
-    // Usually the order of etcd's revisions is a valid one, which saves the search. Unreported writes have no revision.
-    if unreported_writes.is_empty()
-        && is_valid_order(&calls, &order_by_revision(recorded_calls), initial_state)
-    {
-        return OrderSearch::Found;
-    }
-
     // The recorded calls stay first, so an index in the result is also valid for `recorded_calls`.
     calls.extend(unreported_writes);
+
+    // Usually the order of etcd's revisions is a valid one, which saves the search.
+    let order = order_by_revision(&calls, recorded_calls);
+    if is_valid_order(&calls, &order, initial_state) {
+        return OrderSearch::Found;
+    }
     search_order(&calls, initial_state)
 }
 
@@ -426,13 +424,24 @@ fn to_linearizability_call(call: &RegisterCall) -> Call {
     }
 }
 
-/// Returns the indexes of the calls, sorted by their revisions. Within a revision, the write comes
+/// Returns the indexes of `calls`, which begin with the recorded ones, sorted by their revisions. Within a revision, the write comes
 /// before the reads, which are sorted by their start times.
-fn order_by_revision(calls: &[&RegisterCall]) -> Vec<usize> {
+fn order_by_revision(calls: &[Call], recorded_calls: &[&RegisterCall]) -> Vec<usize> {
+    let mut first_reads: BTreeMap<Option<u64>, u64> = BTreeMap::new();
+    for read in recorded_calls.iter().filter(|it| it.kind == CallKind::Read) {
+        let revision = first_reads.entry(read.value).or_insert(read.revision);
+        *revision = read.revision.min(*revision);
+    }
+
     let mut order: Vec<usize> = (0..calls.len()).collect();
     order.sort_by_key(|&index| {
         let call = calls[index];
-        (call.revision, call.kind == CallKind::Read, call.began)
+        let revision = match call.ended {
+            Some(_) => Some(recorded_calls[index].revision),
+            // A write without a response has no revision of its own.
+            None => first_reads.get(&call.value).copied(),
+        };
+        (revision, call.kind == CallKind::Read, call.began)
     });
     order
 }
@@ -652,6 +661,27 @@ mod tests {
             Verdict::Fail,
             "once it was read, it must stay"
         );
+    }
+
+    #[test]
+    fn many_unreported_writes_are_ordered_by_the_revisions_of_their_reads() {
+        let at_revision = |revision, call| ClientCall { revision, ..call };
+        let mut calls = Vec::new();
+        for round in 1..=40 {
+            let ms = round * 100;
+            calls.push(at_revision(round * 2, write(round * 2, ms, ms + 10)));
+            // As the clients of the API leave them when they move to another node.
+            let unreported = read(round * 2 - 1, ms + 20, ms + 30);
+            calls.push(at_revision(round * 2 + 1, unreported));
+        }
+        assert_judgement(
+            &judge(&calls, TimeScope::Run),
+            Verdict::Pass,
+            "0 of 40 reads of 1 registers",
+        );
+
+        calls.push(at_revision(90, read(80, 5_000, 5_010)));
+        assert_ne!(judge(&calls, TimeScope::Run).verdict, Verdict::Pass);
     }
 
     #[test]
