@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::{InvariantInfo, PassedChecks, Rule, RuleContext, RuleResult, Violation};
+use joinder_model::event::upstream::etcd::PORT_IN_USE;
 use joinder_model::event::{
     Event, EventRecord, Harm, MemberId, MemberMilestone, Notice, ProcessEnd,
 };
@@ -192,13 +193,20 @@ impl VoterExit {
             ),
             _ => (headline.clone(), headline),
         };
-        let harm = match self.end {
+        let time = TimeRange::new(self.time, self.time);
+        let is_kill_intended = context.state.intents.covers(Harm::Kill, &self.node, time);
+        let harm = match &self.end {
             ProcessEnd::Killed => Harm::Kill,
+            // A kubelet that replaces the pod may start the new etcd before it has killed the old one.
+            ProcessEnd::Failed {
+                message: Some(message),
+                ..
+            } if is_kill_intended && message.contains(PORT_IN_USE) => Harm::Kill,
             _ => Harm::Crash,
         };
         Violation::new(actual, [self.seq])
             .on_node(&self.node)
-            .showing(harm, TimeRange::new(self.time, self.time))
+            .showing(harm, time)
             .with_sentence(sentence)
             .possibly_intended(context)
     }

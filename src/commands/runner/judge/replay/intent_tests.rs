@@ -311,6 +311,11 @@ fn only_the_kubelet_that_follows_an_upgrade_may_kill_etcd() {
                 }
                 "kubelet" => record.push(1, json!({"type": "noticed", "node": node, "seen": seen, "notice": "process-started", "component": "kubelet", "times": 2})),
                 "kill" => record.push(1, json!({"type": "noticed", "node": node, "seen": seen, "notice": "etcd-ended", "end": {"is": "killed"}})),
+                "bind" | "panic" => {
+                    let message = format!("{happening}: address already in use");
+                    let end = json!({"is": "failed", "exit_code": 1, "message": message});
+                    record.push(1, json!({"type": "noticed", "node": node, "seen": seen, "notice": "etcd-ended", "end": end}));
+                }
                 waits => (0..waits.parse().expect("a number")).for_each(|_| record.sample(&mut samples, false)),
             }
         }
@@ -319,6 +324,9 @@ fn only_the_kubelet_that_follows_an_upgrade_may_kill_etcd() {
     };
 
     assert!(!fails("upgrade 10 kubelet 1 kill"));
+    assert!(!fails("upgrade 1 kubelet bind kill"));
+    assert!(fails("upgrade 1 kubelet panic kill"));
+    assert!(fails("upgrade 1 bind"));
     assert!(fails("upgrade 1 kill"));
     assert!(fails("kubelet 1 kill"));
     assert!(fails("upgrade 1 kubelet 10 kill"));
