@@ -221,3 +221,17 @@ fn a_voter_that_a_script_has_added_does_not_excuse_the_lost_quorum() {
     assert_exit_code(&output, 100);
     assert_contains(&combined_output(&output), "FAIL alive-at-end");
 }
+
+#[test]
+#[ignore = "needs an engine and joinder's images"]
+fn stopping_the_last_member_hides_no_lost_writes() {
+    let _room = capacity::reserve(1);
+    let tasks = "{name: write, wait: {time: 3s}}, \
+                 {name: loss, exec: {nodes: etcd1, command: [etcdctl, del, --prefix, joinder/]}}, \
+                 {name: stop, member: {stop: {node: etcd1}}}";
+
+    let output = run_with_etcd("real-etcd-loss", "{members: 1}", tasks);
+
+    assert_exit_code(&output, 100);
+    assert_contains(&combined_output(&output), "FAIL damage-lost-writes");
+}

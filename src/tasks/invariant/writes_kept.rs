@@ -19,8 +19,8 @@ use joinder_system::wait::timeout;
 
 pub(super) const INFO: InvariantInfo = InvariantInfo {
     requirement: "etcd has each write that it has acknowledged",
-    evidence: "all keys of joinder's clients, read back before the cluster ends, before a task that discards writes, has a fault or declares harm, and after one that has failed or has changed members; in a watched cluster every 10 s",
-    tolerance: "30 s for etcd to respond, less what `alive-at-end` has waited; one attempt during an intended outage, of 1 s before a further fault or declaration; not after a split that `off` or `violated` accepts, because the keys may be read from the wrong cluster",
+    evidence: "all keys of joinder's clients, read back before the cluster ends, before a task that discards writes, stops a member, has a fault or declares harm, and after one that has failed or has changed members; in a watched cluster every 10 s",
+    tolerance: "30 s for etcd to respond, less what `alive-at-end` has waited; one attempt during an intended outage; the read before a stop, a fault or declared harm is skipped after 5 s, or after 1 s if a member is already down or slow on purpose; not after a split that `off` or `violated` accepts, because the keys may be read from the wrong cluster",
     inconclusive_if: "no write was acknowledged; or the keys could not be read, and that is no matter for `alive-at-end`",
     origin: "etcd-io/etcd#14370",
     advice: "look for `unsafe-no-fsync`, a disk that ignores fsync, or a member that began a cluster from old data",
@@ -30,6 +30,8 @@ pub(super) const INFO: InvariantInfo = InvariantInfo {
 
 /// A watched cluster is read every 10 s, so this allows for a few reads that fail.
 const MAX_TIME_OF_UNREAD_WRITES: Duration = Duration::from_secs(40);
+/// A script may have restarted etcd just before a read.
+const TIME_TO_ELECT_LEADER: Duration = Duration::from_secs(5);
 /// How long a read may hold up the next task while a member is down or slow on purpose.
 const MAX_DELAY_OF_OUTAGE: Duration = Duration::from_secs(1);
 
@@ -140,7 +142,14 @@ pub async fn probe_writes(prober: Prober<'_>, occasion: ReadBack) {
             let attempt = timeout(MAX_DELAY_OF_OUTAGE, attempt_read(prober.case));
             prober.stop.soft.run_until_cancelled(attempt).await;
         }
-        ReadBack::AfterTask | ReadBack::BeforeOutage => {
+        ReadBack::BeforeOutage => {
+            let attempts = retry(TIME_TO_ELECT_LEADER, async || {
+                let result = attempt_read(prober.case).await;
+                result.map_err(ProbeFailure::not_collected)
+            });
+            prober.stop.soft.run_until_cancelled(attempts).await;
+        }
+        ReadBack::AfterTask => {
             let attempt = attempt_read(prober.case);
             prober.stop.soft.run_until_cancelled(attempt).await;
         }

@@ -99,10 +99,14 @@ impl Task {
         })
     }
 
-    /// Whether it, or its group, has a fault or declares harm, after which etcd may never respond again.
+    /// Whether it, or its group, stops a member, has a fault or declares harm, after which etcd may never respond again.
     pub fn may_cause_outage(&self) -> bool {
         self.with_group_tasks().any(|task| {
-            task.breaks.is_some() || !task.faults.is_empty() || matches!(task.step, Step::Fault(_))
+            let by_step = match &task.step {
+                Step::Member(member) => member.stops_etcd(),
+                step => matches!(step, Step::Fault(_)),
+            };
+            by_step || task.breaks.is_some() || !task.faults.is_empty()
         })
     }
 

@@ -75,6 +75,10 @@ impl Member {
         matches!(self.change, Change::MoveLeader(_))
     }
 
+    pub(crate) fn stops_etcd(&self) -> bool {
+        matches!(self.change, Change::Stop(_))
+    }
+
     /// The node that it adds as a voter, without starting it.
     pub(crate) fn added_voter(&self) -> Option<&Selector> {
         match &self.change {
