@@ -153,7 +153,10 @@ impl ClusterState {
 
     fn track_kubeadm_start(&mut self, node: &str, args: &KubeadmArgs<'_>, is_intended: bool) {
         if args.setup().is_some() {
-            self.node_mut(node).awaits_new_kubelet = false;
+            // An installer's upgrade may run single phases of `init`.
+            if args.single_phase().is_none() {
+                self.node_mut(node).awaits_new_kubelet = false;
+            }
             let is_reset_of_node =
                 |intent: &Intent| intent.source == IntentSource::Reset && intent.node == node;
             self.intents.recover(self.now, is_reset_of_node);

@@ -436,8 +436,9 @@ fn order_by_revision(calls: &[Call], recorded_calls: &[&RegisterCall]) -> Vec<us
     let mut order: Vec<usize> = (0..calls.len()).collect();
     order.sort_by_key(|&index| {
         let call = calls[index];
-        let revision = match call.ended {
-            Some(_) => Some(recorded_calls[index].revision),
+        let acknowledged = recorded_calls.get(index).filter(|it| it.ended.is_some());
+        let revision = match acknowledged {
+            Some(recorded) => Some(recorded.revision),
             // A write without a response has no revision of its own.
             None => first_reads.get(&call.value).copied(),
         };

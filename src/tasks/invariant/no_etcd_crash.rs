@@ -6,7 +6,7 @@ use std::time::Duration;
 use super::{InvariantInfo, PassedChecks, Rule, RuleContext, RuleResult, Violation};
 use joinder_model::event::upstream::etcd::PORT_IN_USE;
 use joinder_model::event::{
-    Event, EventRecord, Harm, MemberId, MemberMilestone, Notice, ProcessEnd,
+    Event, EventRecord, Harm, Incident, IntentSource, MemberId, MemberMilestone, Notice, ProcessEnd,
 };
 use joinder_model::state::ClusterState;
 use joinder_system::clock::Stamp;
@@ -194,14 +194,19 @@ impl VoterExit {
             _ => (headline.clone(), headline),
         };
         let time = TimeRange::new(self.time, self.time);
-        let is_kill_intended = context.state.intents.covers(Harm::Kill, &self.node, time);
+        let kill = Incident {
+            harm: Harm::Kill,
+            nodes: vec![self.node.clone()],
+            time,
+        };
+        let is_in_upgrade = context.state.intents.find_cover(&kill) == Some(&IntentSource::Upgrade);
         let harm = match &self.end {
             ProcessEnd::Killed => Harm::Kill,
             // A kubelet that replaces the pod may start the new etcd before it has killed the old one.
             ProcessEnd::Failed {
                 message: Some(message),
                 ..
-            } if is_kill_intended && message.contains(PORT_IN_USE) => Harm::Kill,
+            } if is_in_upgrade && message.contains(PORT_IN_USE) => Harm::Kill,
             _ => Harm::Crash,
         };
         Violation::new(actual, [self.seq])

@@ -303,8 +303,11 @@ fn only_the_kubelet_that_follows_an_upgrade_may_kill_etcd() {
         for happening in happenings.split(' ') {
             let seen = record.now();
             match happening {
-                "upgrade" | "init" => {
-                    let argv = ["kubeadm", happening, "node"];
+                "upgrade" | "init" | "phase" => {
+                    let argv = match happening {
+                        "phase" => vec!["kubeadm", "init", "phase", "upload-config"],
+                        command => vec!["kubeadm", command, "node"],
+                    };
                     let started = json!({"type": "kubeadm-started", "node": node, "argv": argv});
                     record.push(1, started.clone());
                     record.finish_kubeadm(&started, None);
@@ -327,6 +330,7 @@ fn only_the_kubelet_that_follows_an_upgrade_may_kill_etcd() {
     assert!(!fails("upgrade 1 kubelet bind kill"));
     assert!(fails("upgrade 1 kubelet panic kill"));
     assert!(fails("upgrade 1 bind"));
+    assert!(!fails("upgrade 1 phase 1 kubelet 1 kill"));
     assert!(fails("upgrade 1 kill"));
     assert!(fails("kubelet 1 kill"));
     assert!(fails("upgrade 1 kubelet 10 kill"));
