@@ -5,7 +5,7 @@ cluster: {forInstaller: true, controlPlanes: 3, endpoint: first-node}
 tasks:
 - name: install
   timeout: 30m
-  install: {cmd: examples/kubespray/install.sh, args: [playbook.yml, host]}
+  install: {cmd: examples/kubespray/install.sh, args: [host]}
   faults:
   - {on: {phase: download-certs, node: cp2}, do: {kill: {what: kubeadm, nodes: cp2}}}
   expect:

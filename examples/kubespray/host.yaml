@@ -5,7 +5,7 @@ cluster: {forInstaller: true, controlPlanes: 3, endpoint: first-node}
 tasks:
 - name: install
   timeout: 30m
-  install: {cmd: examples/kubespray/install.sh, args: [playbook.yml, host]}
+  install: {cmd: examples/kubespray/install.sh, args: [host]}
   expect:
     joins: ok
     members: {voters: 3, learners: 0}

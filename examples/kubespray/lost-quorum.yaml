@@ -5,7 +5,7 @@ cluster: {forInstaller: true, controlPlanes: 3, endpoint: first-node}
 tasks:
 - name: install
   timeout: 30m
-  install: {cmd: examples/kubespray/install.sh, args: [playbook.yml, host]}
+  install: {cmd: examples/kubespray/install.sh, args: [host]}
   expect: {members: {voters: 3}, nodes: {ready: 3}}
 - name: backup
   exec:
@@ -21,7 +21,7 @@ tasks:
   timeout: 10m
   install:
     cmd: examples/kubespray/install.sh
-    args: [recover.yml, host]
+    args: [host, recover.yml]
     groups: {broken_etcd: [cp2, cp3], broken_kube_control_plane: [cp2, cp3]}
   breaks: {nodes: control-planes, harm: [outage, lost-writes, second-cluster]}
   expect: {members: {voters: 1}}

@@ -5,7 +5,7 @@ cluster: {forInstaller: true, controlPlanes: 2, endpoint: first-node}
 tasks:
 - name: install
   timeout: 30m
-  install: {cmd: examples/kubespray/install.sh, args: [playbook.yml, kubeadm]}
+  install: {cmd: examples/kubespray/install.sh, args: [kubeadm]}
   faults:
   - {on: {line: was promoted as a voting member}, do: {kill: {what: kubeadm, nodes: cp2}}}
   expect:

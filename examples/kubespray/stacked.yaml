@@ -5,7 +5,7 @@ cluster: {forInstaller: true, controlPlanes: 3, endpoint: first-node}
 tasks:
 - name: install
   timeout: 30m
-  install: {cmd: examples/kubespray/install.sh, args: [playbook.yml, kubeadm]}
+  install: {cmd: examples/kubespray/install.sh, args: [kubeadm]}
   expect:
     joins: ok
     members: {voters: 3, learners: 0}

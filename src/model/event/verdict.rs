@@ -128,7 +128,7 @@ pub struct Judgement {
     pub unenforced: Option<Verdict>,
 }
 
-/// How a task can declare harm. It includes the harm that was found in that task before.
+/// The advice to give a task `breaks`. A later one for the same task includes the harm of the earlier ones.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Declaration {
     pub task_index: usize,

@@ -162,9 +162,10 @@ fn add_declarations(account: &mut Account, failures: &[Failure<'_>]) {
     let mut by_task: BTreeMap<usize, &String> = BTreeMap::new();
     for declaration in checks.iter().flat_map(|it| &it.judgement.declaration) {
         let advice = &declaration.advice;
-        let earlier = by_task.insert(declaration.task_index, advice);
-        let mut lines = account.next.iter_mut();
-        match lines.find(|line| *line == earlier.unwrap_or(advice)) {
+        let replaced = by_task.insert(declaration.task_index, advice);
+        // The account begins with the line of its first failure.
+        let line_of_task = replaced.unwrap_or(advice);
+        match account.next.iter_mut().find(|line| *line == line_of_task) {
             Some(line) => line.clone_from(advice),
             None => account.next.push(advice.clone()),
         }

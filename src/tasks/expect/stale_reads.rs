@@ -427,9 +427,11 @@ fn to_linearizability_call(call: &RegisterCall) -> Call {
 /// Returns the indexes of `calls`, which begin with the recorded ones, sorted by their revisions. Within a revision, the write comes
 /// before the reads, which are sorted by their start times.
 fn order_by_revision(calls: &[Call], recorded_calls: &[&RegisterCall]) -> Vec<usize> {
-    let mut first_reads: BTreeMap<Option<u64>, u64> = BTreeMap::new();
+    let mut revision_of_first_read: BTreeMap<Option<u64>, u64> = BTreeMap::new();
     for read in recorded_calls.iter().filter(|it| it.kind == CallKind::Read) {
-        let revision = first_reads.entry(read.value).or_insert(read.revision);
+        let revision = revision_of_first_read
+            .entry(read.value)
+            .or_insert(read.revision);
         *revision = read.revision.min(*revision);
     }
 
@@ -440,7 +442,7 @@ fn order_by_revision(calls: &[Call], recorded_calls: &[&RegisterCall]) -> Vec<us
         let revision = match acknowledged {
             Some(recorded) => Some(recorded.revision),
             // A write without a response has no revision of its own.
-            None => first_reads.get(&call.value).copied(),
+            None => revision_of_first_read.get(&call.value).copied(),
         };
         (revision, call.kind == CallKind::Read, call.began)
     });

@@ -89,15 +89,9 @@ impl Rule for MemberListsAgree {
             return RuleResult::held(actual, self.last_agreement_evidence.clone());
         }
         let state = context.state;
-        let is_intended =
-            |node: &String| (state.intents).covers(Harm::MembersDisagree, node, state.whole_case());
         // No two lists ever agreed. After a successful join, there should have been two voters to compare.
         if self.has_control_plane_joined {
-            let undeclared = state
-                .voter_nodes()
-                .into_iter()
-                .filter(|it| !is_intended(it));
-            return if undeclared.count() < 2 && state.nodes.keys().any(is_intended) {
+            return if is_disagreement_declared(state) {
                 RuleResult::NotApplicable("no two lists agreed, which the workflow intends".into())
             } else {
                 RuleResult::Inconclusive("no two voters returned their lists".into())
@@ -176,6 +170,16 @@ fn time_both_were_reported(
 /// a removed member may not know that it was removed.
 fn are_voters_in_each_others_lists(first: &Voter<'_>, second: &Voter<'_>) -> bool {
     contains_voter(&first.list.value, second.id) && contains_voter(&second.list.value, first.id)
+}
+
+/// Whether the workflow has declared a disagreement, and for so many voters that no two others are left to compare.
+fn is_disagreement_declared(state: &ClusterState) -> bool {
+    let may_disagree =
+        |node: &String| (state.intents).covers(Harm::MembersDisagree, node, state.whole_case());
+    let mut other_voters = state.voter_nodes();
+    other_voters.retain(|node| !may_disagree(node));
+
+    state.nodes.keys().any(may_disagree) && other_voters.len() < 2
 }
 
 #[cfg(test)]

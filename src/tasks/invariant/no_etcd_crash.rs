@@ -181,6 +181,31 @@ impl VoterExit {
         format!("etcd on {} {} at {time}", self.node, self.end)
     }
 
+    fn moment(&self) -> TimeRange {
+        TimeRange::new(self.time, self.time)
+    }
+
+    fn classify_harm(&self, state: &ClusterState) -> Harm {
+        match &self.end {
+            ProcessEnd::Killed => Harm::Kill,
+            // A kubelet that replaces the pod may start the new etcd before it has killed the old one.
+            ProcessEnd::Failed {
+                message: Some(message),
+                ..
+            } if message.contains(PORT_IN_USE) && self.is_in_upgrade(state) => Harm::Kill,
+            _ => Harm::Crash,
+        }
+    }
+
+    fn is_in_upgrade(&self, state: &ClusterState) -> bool {
+        let kill = Incident {
+            harm: Harm::Kill,
+            nodes: vec![self.node.clone()],
+            time: self.moment(),
+        };
+        state.intents.find_cover(&kill) == Some(&IntentSource::Upgrade)
+    }
+
     fn to_violation(&self, context: &RuleContext) -> Violation {
         let headline = self.describe(context.state);
         let (actual, sentence) = match &self.end {
@@ -193,25 +218,9 @@ impl VoterExit {
             ),
             _ => (headline.clone(), headline),
         };
-        let time = TimeRange::new(self.time, self.time);
-        let kill = Incident {
-            harm: Harm::Kill,
-            nodes: vec![self.node.clone()],
-            time,
-        };
-        let is_in_upgrade = context.state.intents.find_cover(&kill) == Some(&IntentSource::Upgrade);
-        let harm = match &self.end {
-            ProcessEnd::Killed => Harm::Kill,
-            // A kubelet that replaces the pod may start the new etcd before it has killed the old one.
-            ProcessEnd::Failed {
-                message: Some(message),
-                ..
-            } if is_in_upgrade && message.contains(PORT_IN_USE) => Harm::Kill,
-            _ => Harm::Crash,
-        };
         Violation::new(actual, [self.seq])
             .on_node(&self.node)
-            .showing(harm, time)
+            .showing(self.classify_harm(context.state), self.moment())
             .with_sentence(sentence)
             .possibly_intended(context)
     }

@@ -33,7 +33,7 @@ const MAX_TIME_OF_UNREAD_WRITES: Duration = Duration::from_secs(40);
 /// A script may have restarted etcd just before a read.
 const TIME_TO_ELECT_LEADER: Duration = Duration::from_secs(5);
 /// How long a read may hold up the next task while a member is down or slow on purpose.
-const MAX_DELAY_OF_OUTAGE: Duration = Duration::from_secs(1);
+const READ_TIMEOUT_DURING_OUTAGE: Duration = Duration::from_secs(1);
 
 #[derive(Default)]
 pub(super) struct WritesKept {
@@ -117,7 +117,7 @@ fn check_read(read: &FinalRead, seq: u64, context: &RuleContext) -> Result<RuleR
 pub enum ReadBack {
     /// A later outage might keep them from being read. Nothing follows from a read that fails.
     AfterTask,
-    /// The same, but a wait must not prolong what the workflow is doing to a member.
+    /// The next task may end the quorum for good. A read that fails is repeated, unless that would prolong an intended outage.
     BeforeOutage,
     /// This is the last chance, and etcd gets this long to respond.
     BeforeLoss { limit: Duration },
@@ -138,8 +138,10 @@ pub async fn probe_writes(prober: Prober<'_>, occasion: ReadBack) {
     }
 
     match occasion {
-        ReadBack::BeforeOutage if events.read_state(|state| is_disturbed(&state.cluster)) => {
-            let attempt = timeout(MAX_DELAY_OF_OUTAGE, attempt_read(prober.case));
+        ReadBack::BeforeOutage
+            if events.read_state(|state| has_down_or_slow_voter(&state.cluster)) =>
+        {
+            let attempt = timeout(READ_TIMEOUT_DURING_OUTAGE, attempt_read(prober.case));
             prober.stop.soft.run_until_cancelled(attempt).await;
         }
         ReadBack::BeforeOutage => {
@@ -160,12 +162,9 @@ pub async fn probe_writes(prober: Prober<'_>, occasion: ReadBack) {
     }
 }
 
-fn is_disturbed(state: &ClusterState) -> bool {
-    let is_harmed = |node: &String| {
-        let mut kinds = [Harm::Outage, Harm::Lag].into_iter();
-        kinds.any(|harm| state.intents.is_in_force(harm, node))
-    };
-    state.voter_nodes().iter().any(is_harmed)
+fn has_down_or_slow_voter(state: &ClusterState) -> bool {
+    let mut voters = state.voter_nodes().into_iter();
+    voters.any(|node| state.is_kept_down(&node) || state.intents.is_in_force(Harm::Lag, &node))
 }
 
 async fn wait_for_read(prober: Prober<'_>, limit: Duration, occasion: ReadBack) -> ProbeResult {

@@ -256,7 +256,7 @@ pub enum EtcdLogMessage {
 pub const START_MESSAGE: &str = "starting an etcd server";
 /// Logged on SIGTERM and SIGINT (`pkg/osutil`).
 pub const SHUTDOWN_MESSAGE: &str = "received signal; shutting down";
-/// In the last words of an etcd whose port another process has.
+/// In the fatal error of an etcd whose port is used by another process.
 pub const PORT_IN_USE: &str = "bind: address already in use";
 /// How Go's runtime and its package `flag` begin their last words, which are not JSON.
 pub const FATAL_LINE_PREFIXES: [&str; 7] = [

@@ -315,7 +315,10 @@ fn only_the_kubelet_that_follows_an_upgrade_may_kill_etcd() {
                 "kubelet" => record.push(1, json!({"type": "noticed", "node": node, "seen": seen, "notice": "process-started", "component": "kubelet", "times": 2})),
                 "kill" => record.push(1, json!({"type": "noticed", "node": node, "seen": seen, "notice": "etcd-ended", "end": {"is": "killed"}})),
                 "bind" | "panic" => {
-                    let message = format!("{happening}: address already in use");
+                    let message = match happening {
+                        "bind" => "discovery failed: listen tcp 10.0.0.1:2380: bind: address already in use",
+                        _ => "panic: tocommit(9) is out of range",
+                    };
                     let end = json!({"is": "failed", "exit_code": 1, "message": message});
                     record.push(1, json!({"type": "noticed", "node": node, "seen": seen, "notice": "etcd-ended", "end": end}));
                 }
