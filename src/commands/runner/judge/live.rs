@@ -52,12 +52,20 @@ impl LiveJudge {
         work: impl Future<Output = T>,
     ) -> T {
         tokio::pin!(work);
-        tokio::select! {
+        let result = tokio::select! {
             biased;
-            () = stop.soft.cancelled() => self.events.publish(Event::StopRequested),
-            result = &mut work => return result,
+            () = stop.soft.cancelled() => None,
+            result = &mut work => Some(result),
         };
-        work.await
+
+        // `work` can notice the signal and end before the first branch is polled again.
+        if stop.soft.is_cancelled() {
+            self.events.publish(Event::StopRequested);
+        }
+        match result {
+            Some(result) => result,
+            None => work.await,
+        }
     }
 
     pub(in crate::runner) fn read_facts<T>(&self, read: impl FnOnce(&CaseFacts) -> T) -> T {
