@@ -1,8 +1,10 @@
 name: joinder
-description: Installs joinder, and runs a workflow that lets kubeadm control planes join
+description: Installs joinder, and checks etcd while a command or a workflow lets kubeadm control planes join
 inputs:
+  command:
+    description: Shell commands that create a cluster with kind or kinder, such as ./hack/e2e.sh. They run as in a `run` step with bash.
   workflow:
-    description: A workflow file, or the name of an example such as join/parallel. Without it, joinder is only installed.
+    description: In place of a command, a workflow file, or the name of an example such as join/parallel. With neither, joinder is only installed.
   arguments:
     description: More arguments for `joinder run`, such as --inconclusive pass
   artifact:
@@ -39,16 +41,20 @@ runs:
       if [ "$(cat /proc/sys/fs/inotify/max_user_instances)" -lt 8192 ]; then
         sudo --non-interactive sysctl -w fs.inotify.max_user_instances=8192 || true
       fi
-  - name: Run the workflow
-    if: inputs.workflow
+  - name: Run joinder
+    if: inputs.workflow || inputs.command
     shell: bash
+    # The command inherits these variables, so their names must not be ones that a job may use.
     env:
-      WORKFLOW: ${{ inputs.workflow }}
-      ARGUMENTS: ${{ inputs.arguments }}
+      JOINDER_ACTION_WORKFLOW: ${{ inputs.workflow }}
+      JOINDER_ACTION_COMMAND: ${{ inputs.command }}
+      JOINDER_ACTION_ARGUMENTS: ${{ inputs.arguments }}
     # shellcheck disable=SC2086
-    run: joinder run "$WORKFLOW" --artifacts "$RUNNER_TEMP/joinder" $ARGUMENTS
+    run: >-
+      joinder run ${JOINDER_ACTION_WORKFLOW:+"$JOINDER_ACTION_WORKFLOW"} --artifacts "$RUNNER_TEMP/joinder" $JOINDER_ACTION_ARGUMENTS
+      ${JOINDER_ACTION_COMMAND:+-- bash --noprofile --norc -eo pipefail -c "$JOINDER_ACTION_COMMAND"}
   - name: Upload the results
-    if: always() && inputs.workflow
+    if: always() && (inputs.workflow || inputs.command)
     uses: actions/upload-artifact@v7
     with:
       name: ${{ inputs.artifact }}

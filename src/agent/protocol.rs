@@ -254,6 +254,9 @@ pub enum CallResult {
         #[serde(flatten)]
         unseen: UnseenKubeadm,
     },
+    UnseenKubeadmEnded {
+        unseen: UnseenKubeadm,
+    },
     /// The response of an API server or of etcd's metrics.
     #[serde(rename = "answer")]
     HttpResponse {
@@ -391,6 +394,7 @@ impl CallResult {
             | Self::WatchStarted
             | Self::WatchedKubeadm { .. }
             | Self::UnseenKubeadm { .. }
+            | Self::UnseenKubeadmEnded { .. }
             | Self::Sample { .. }
             | Self::NodeSample { .. }
             | Self::Notice { .. }

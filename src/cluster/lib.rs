@@ -96,7 +96,7 @@ pub use save_and_fork::{ForkError, ForkPlan};
 pub use saved_logs::read_saved_logs;
 pub use selector_plan::{EmptySelection, FIRST_CONTROL_PLANE, check_selector};
 pub use selector_running::{SelectError, select_nodes, select_one_node};
-pub use selector_term::term_selects;
+pub use selector_term::{selects_by_events, term_selects};
 pub use topology::{
     DEFAULT_CLUSTER_NAME, KinderOptions, KubeadmSettings, NumberedNode, PlannedNode,
     ResizedTopology, Topology,

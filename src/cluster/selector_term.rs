@@ -1,7 +1,8 @@
 //! Which nodes one term of a selector selects.
 
 use super::node::Role;
-use joinder_model::workflow::SelectorTerm;
+use joinder_model::state::ClusterState;
+use joinder_model::workflow::{Selector, SelectorTerm};
 
 /// Whether one term of a selector selects a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -65,6 +66,25 @@ fn has_number(name: &str, role: Role, number: u8) -> bool {
         return false;
     };
     rest.trim_start_matches('-') == number.to_string() || (rest.is_empty() && number == 1)
+}
+
+/// Whether a selector means this node. It also works in a replay, and in a cluster that commands create.
+pub fn selects_by_events(selector: &Selector, name: &str, state: &ClusterState) -> bool {
+    let role = state.nodes.get(name).and_then(|node| node.role);
+    let role = role.unwrap_or(Role::ControlPlane);
+    let is_first = [SelectorTerm::ControlPlane(1), SelectorTerm::Etcd(1)]
+        .iter()
+        .any(|term| term_selects(term, name, role, false) == Some(true));
+    let is_leader = state.leader_at(state.now).as_deref() == Some(name);
+
+    selector.0.iter().any(|term| match term {
+        SelectorTerm::Leader => is_leader,
+        SelectorTerm::Followers => !is_leader && state.voter_nodes().contains(name),
+        SelectorTerm::Learner => state
+            .last_status(name)
+            .is_some_and(|status| status.is_learner),
+        _ => term_selects(term, name, role, is_first) == Some(true),
+    })
 }
 
 #[cfg(test)]

@@ -163,6 +163,13 @@ impl ArtifactsWriter {
                 self.write_file(file);
             }
         }
+        // Many jobs begin by emptying their `$ARTIFACTS`.
+        let mut watches = run.cases().filter_map(|case| case.watch.as_ref());
+        if watches.any(|watch| watch.plan.wraps_command())
+            && let Err(error) = self.record.restore_if_removed()
+        {
+            self.remember_error(self.record_path.clone(), error);
+        }
         // Finish the file of events even if an earlier write has failed, but report the earlier error first.
         if let Err(error) = self.record.finish() {
             self.first_error.get_or_insert(error.into());

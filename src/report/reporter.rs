@@ -18,7 +18,7 @@ use super::terminal::render_event::{render_event, render_notice};
 use super::terminal::slow_tasks::SlowTasks;
 use super::terminal::summary::render_summary;
 use joinder_model::event::EventRecord;
-use joinder_model::state::RunState;
+use joinder_model::state::{Case, RunState};
 use joinder_model::text::style::paint_lines;
 use joinder_system::clock::Stamp;
 use joinder_system::env;
@@ -150,8 +150,13 @@ impl Reporter {
     /// Updates what changes without an event: warns of tasks that have become slow, and redraws the
     /// live view with the current times.
     fn refresh(&mut self, now: Stamp) {
-        // A merged case has already ended when its events arrive.
-        if self.parallel_output.is_none() {
+        // A merged case has already ended when its events arrive, and a wrapped command has no timeout.
+        let wraps_command = self
+            .run
+            .current_case
+            .as_ref()
+            .is_some_and(Case::wraps_command);
+        if self.parallel_output.is_none() && !wraps_command {
             self.warn_of_slow_tasks(now);
         }
         self.redraw_live_view(now);

@@ -79,6 +79,11 @@ impl Owner {
         }
     }
 
+    /// Its PID, if it still runs and the calling process can see it.
+    pub fn running_pid(&self) -> Option<i32> {
+        (self.liveness() == Liveness::Running).then_some(self.pid.cast_signed())
+    }
+
     /// Checks that the process `observer` can look up the process `self` by its PID. For that, both must have run on
     /// the same boot of one kernel and in the same PID namespace.
     fn check_visible_from(&self, observer: &Self) -> Result<(), Uncertainty> {

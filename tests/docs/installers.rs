@@ -99,6 +99,38 @@ fn the_action_runs_the_installer_of_its_release_only_after_a_complete_download()
     }
 }
 
+#[test]
+fn the_action_runs_a_workflow_or_wraps_a_command() {
+    let shell = "--|bash|--noprofile|--norc|-eo|pipefail|-c";
+    for (workflow, command, expected) in [
+        (
+            "my job.yaml",
+            "",
+            "run|my job.yaml|--artifacts|./joinder|-v|".to_owned(),
+        ),
+        (
+            "",
+            "make 'a b' *\n$X",
+            format!("run|--artifacts|./joinder|-v|{shell}|make 'a b' *\n$X|"),
+        ),
+    ] {
+        let runner = StubMachine::new();
+        runner.stub("bin/joinder", r#"printf '%s|' "$@""#);
+
+        let output = runner.run(
+            &step_script("action.yml", "/runs/steps", "Run joinder"),
+            &[
+                ("RUNNER_TEMP", "."),
+                ("JOINDER_ACTION_WORKFLOW", workflow),
+                ("JOINDER_ACTION_COMMAND", command),
+                ("JOINDER_ACTION_ARGUMENTS", "-v"),
+            ],
+        );
+
+        assert_eq!(String::from_utf8_lossy(&output.stdout), expected);
+    }
+}
+
 /// `scripts/release/package` writes the address in lower case.
 #[test]
 fn the_launcher_starts_no_image_from_the_placeholder_address() {

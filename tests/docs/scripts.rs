@@ -58,7 +58,10 @@ fn the_commands_of_the_readme_and_the_guides_have_known_flags_with_their_values(
     assert!(commands.contains("joinder qualify "), "{commands}");
 
     for command in commands.lines() {
-        let arguments = command.split(' ').skip(1).take_while(|word| *word != ">");
+        let arguments = command
+            .split(' ')
+            .skip(1)
+            .take_while(|word| ![">", "--"].contains(word));
         let output = Command::new(env!("CARGO_BIN_EXE_joinder"))
             .args(arguments)
             .arg("--help")

@@ -25,7 +25,7 @@ fn shell_command(script: &str) -> Step {
     Step::Cmd(Cmd {
         program: "sh".into(),
         args: vec!["-c".to_owned(), script.to_owned()],
-        dir: None,
+        ..Cmd::default()
     })
 }
 

@@ -1,5 +1,6 @@
 //! Clusters that commands create. While a command waits, the tests create and delete the containers as kind would.
 
+use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
 use joinder_containers::engine::api::Subnet;
@@ -38,6 +39,49 @@ async fn rig_with_kinds_network() -> Rig {
 
 async fn create_node(rig: &Rig, cluster: &str, number: u8) {
     create_container(rig, cluster, "control-plane", number).await;
+    let node = format!("{cluster}-control-plane{number}");
+    rig.nodes.found_cluster(&node, SUBNET.address(number + 10));
+}
+
+/// A process with the command line by which kind starts a node. It waits until its input is closed.
+fn start_engine_client(cluster: &str, job: Option<&str>) -> Child {
+    let labels =
+        format!("--label io.x-k8s.kind.cluster={cluster} --label io.x-k8s.kind.role=control-plane");
+    Command::new("sh")
+        .args(["-c", "read line", "docker", "run"])
+        .args(labels.split(' '))
+        .env_remove("JOINDER_JOB")
+        .envs(job.map(|mark| ("JOINDER_JOB", mark)))
+        .stdin(Stdio::piped())
+        .spawn()
+        .expect("started")
+}
+
+/// Creates a cluster as a process of the watched job would, or one of another `job`.
+async fn create_cluster_by_process(rig: &Rig, cluster: &str, number: u8, job: Option<&str>) {
+    let mut client = start_engine_client(cluster, job);
+    sleep(Duration::from_secs(1)).await;
+    create_node(rig, cluster, number).await;
+    client.wait().expect("ended");
+    sleep(Duration::from_secs(5)).await;
+}
+
+async fn remove_node(rig: &Rig, node: &str) {
+    rig.engine.remove_container(node).await.expect("removed");
+    sleep(Duration::from_secs(5)).await;
+}
+
+fn plan_without_name() -> Plan {
+    let mut plan = plan_that_watches(false);
+    plan.watch.as_mut().expect("a watch").cluster = None;
+    plan
+}
+
+fn assert_untouched(rig: &Rig, node: &str) {
+    let own_calls = ["create container", "start container"];
+    let mut calls = rig.engine.calls();
+    calls.retain(|call| call.target == node && !own_calls.contains(&call.action));
+    assert!(calls.is_empty(), "{calls:?}");
 }
 
 async fn create_container(rig: &Rig, cluster: &str, role: &str, number: u8) {
@@ -100,20 +144,77 @@ async fn only_new_nodes_of_the_named_cluster_are_touched_and_none_is_removed() {
 
     run.assert_passed();
     assert_eq!(watched_nodes(&run), ["mine-control-plane2"]);
-    for other in ["mine-control-plane1", "mine-too-control-plane3"] {
-        let calls = rig.engine.calls();
-        let own_calls = ["create container", "start container"];
-        assert!(
-            calls
-                .iter()
-                .all(|call| call.target != other || own_calls.contains(&call.action)),
-            "{other}"
-        );
-    }
+    assert_untouched(&rig, "mine-control-plane1");
+    assert_untouched(&rig, "mine-too-control-plane3");
     assert_eq!(
         rig.engine.list_containers(&[]).await.expect("listed").len(),
         3
     );
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_the_clusters_that_the_job_starts_are_watched_one_after_the_other() {
+    let rig = rig_with_kinds_network().await;
+
+    let run = run_while(&rig, &plan_without_name(), async {
+        create_cluster_by_process(&rig, "foreign", 1, Some("another")).await;
+        create_cluster_by_process(&rig, "e2e-1.36", 2, None).await;
+        create_cluster_by_process(&rig, "overlap", 3, None).await;
+        remove_node(&rig, "e2e-1.36-control-plane2").await;
+        create_cluster_by_process(&rig, "next", 4, None).await;
+    })
+    .await;
+
+    run.assert_passed();
+    assert_eq!(
+        watched_nodes(&run),
+        ["e2e-1.36-control-plane2", "next-control-plane4"]
+    );
+    assert_untouched(&rig, "foreign-control-plane1");
+    assert_untouched(&rig, "overlap-control-plane3");
+    let names_overlap = |event: &Event| matches!(event, Event::Watched { notice: WatchNotice::Overlapping { cluster } } if cluster == "overlap");
+    assert_eq!(run.count(names_overlap), 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn another_job_may_use_the_name_of_a_deleted_cluster() {
+    let rig = rig_with_kinds_network().await;
+
+    let run = run_while(&rig, &plan_without_name(), async {
+        create_cluster_by_process(&rig, "reused", 1, None).await;
+        remove_node(&rig, "reused-control-plane1").await;
+        create_cluster_by_process(&rig, "reused", 2, Some("another")).await;
+    })
+    .await;
+
+    assert_eq!(watched_nodes(&run), ["reused-control-plane1"]);
+    assert_untouched(&rig, "reused-control-plane2");
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_a_named_cluster_must_appear() {
+    for (plan, exit_code) in [(plan_that_watches(false), 102), (plan_without_name(), 0)] {
+        assert_eq!(Rig::new().run(&plan).await.exit_code(), exit_code);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn expectations_are_judged_for_a_cluster_that_the_task_has_deleted() {
+    for (voters, verdict) in [(1, Verdict::Pass), (3, Verdict::Fail)] {
+        let rig = rig_with_kinds_network().await;
+        let plan = plan(&format!(
+            "{{version: 2, cluster: {{name: mine}}, tasks: [{{name: job, wait: {{time: 1m}}, expect: {{members: {{voters: {voters}}}}}}}]}}"
+        ));
+
+        let run = run_while(&rig, &plan, async {
+            create_node(&rig, "mine", 1).await;
+            sleep(Duration::from_secs(20)).await;
+            remove_node(&rig, "mine-control-plane1").await;
+        })
+        .await;
+
+        assert_eq!(run.judgement("members").verdict, verdict);
+    }
 }
 
 #[tokio::test(start_paused = true)]
@@ -176,12 +277,9 @@ async fn nodes_may_restart_and_a_deleted_cluster_may_come_again() {
         )
     };
     assert_eq!((run.count(is_attachment), run.count(is_deletion)), (2, 1));
-    assert_eq!(
-        run.count(|event| matches!(event, Event::Warning { .. })),
-        0,
-        "{}",
-        run.messages()
-    );
+    let is_warning = |event: &Event| matches!(event, Event::Warning { .. });
+    assert_eq!(run.count(is_warning), 1, "{}", run.messages());
+    assert_contains(&run.messages(), "has stopped, and etcd has lost its quorum");
 }
 
 #[tokio::test(start_paused = true)]
@@ -215,11 +313,10 @@ async fn a_failure_to_attach_only_matters_if_invariants_are_enforced() {
         let rig = rig_with_kinds_network().await;
         refuse_exec(&rig, "mine-control-plane1");
 
-        let run = run_while(
-            &rig,
-            &plan_that_watches(is_enforced),
-            create_node(&rig, "mine", 1),
-        )
+        let run = run_while(&rig, &plan_that_watches(is_enforced), async {
+            create_node(&rig, "mine", 1).await;
+            create_node(&rig, "mine", 2).await;
+        })
         .await;
 
         assert_eq!(run.exit_code(), exit_code);

@@ -17,24 +17,20 @@ fn without_an_engine_a_watched_job_passes_with_its_own_testcases() {
 
     let output = rig.test_workflow(&[]).assert_exit_code(0);
 
-    assert_contains(&output.stderr, "warning: cannot watch the cluster a");
+    assert_contains(&output.stderr, "the container engine cannot be reached");
     assert_contains(&output.stdout, "SUCCESS!");
     assert_eq!(rig.junit().len(), 1);
 }
 
 #[test]
-fn enforcing_needs_an_engine_and_the_name_of_a_cluster() {
-    for (command, expected) in [
-        ("kinder create cluster --name=a", "the container engine"),
-        ("./hack/e2e.sh", "pass its name with --name"),
+fn enforcing_needs_an_engine() {
+    let rig = rig_that_runs("./hack/e2e.sh");
+
+    for output in [
+        rig.test_workflow(&["--enforce-invariants"]),
+        rig.test_workflow_with_env("JOINDER_ENFORCE_INVARIANTS", "1"),
     ] {
-        let rig = rig_that_runs(command);
-        for output in [
-            rig.test_workflow(&["--enforce-invariants"]),
-            rig.test_workflow_with_env("JOINDER_ENFORCE_INVARIANTS", "1"),
-        ] {
-            assert_contains(&output.assert_exit_code(1).stderr, expected);
-        }
+        assert_contains(&output.assert_exit_code(1).stderr, "the container engine");
     }
 }
 
@@ -50,7 +46,7 @@ fn a_dry_run_says_what_is_watched() {
             .assert_exit_code(0)
             .stdout;
 
-        assert_contains(&plan, "watches: the cluster kind");
+        assert_contains(&plan, "watches: ");
         assert!(!plan.contains("nodes:"), "{plan}");
     }
 }

@@ -76,18 +76,16 @@ impl Kinder {
     }
 }
 
-/// Each kubeadm is recorded as `kinder do` has called it, etcd is judged, and none of that counts.
+/// Each kubeadm is recorded as `kinder do` has called it, etcd is sampled and judged, and JUnit stays as it is.
 fn assert_etcd_was_only_watched(artifacts: &Path, junit: &str) {
     let read = |name| std::fs::read_to_string(artifacts.join(name)).expect("there");
     let events = read("events.jsonl");
 
     assert_contains(&read("kubeadm.log"), "$ kubeadm join");
-    assert_contains(&events, r#""unenforced":"pass""#);
-    for unwanted in [
-        r#""unenforced":"fail""#,
-        r#""type":"called""#,
-        "unrecorded-kubeadm",
-    ] {
+    let has_held =
+        |line: &str| line.contains("one-cluster") && line.contains(r#""verdict":"pass""#);
+    assert!(events.lines().any(has_held));
+    for unwanted in [r#""type":"called""#, "unrecorded-kubeadm"] {
         assert!(!events.contains(unwanted), "{unwanted}");
     }
     assert!(!junit.contains("invariants /"), "{junit}");

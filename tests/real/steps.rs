@@ -21,7 +21,7 @@ tasks:
     tasks:
     - {name: worker, join: {nodes: workers}}
     - {name: here, cmd: sh, args: [-c, 'echo "artifacts: $ARTIFACTS"; sleep 1000 & exit 0']}
-    - {name: there, exec: {nodes: all, parallel: true, script: 'hostname; echo "$WORD"', env: {WORD: sesame}, output: {contains: [real-steps-, sesame]}}}
+    - {name: there, exec: {nodes: all, parallel: true, script: 'uname -n; echo "$WORD"', env: {WORD: sesame}, output: {contains: [real-steps-, sesame]}}}
 - name: grow
   timeout: 8m
   scale: {controlPlanes: 3, order: staged}

@@ -22,7 +22,7 @@ tasks:
     script: |
       url=https://{{ .cluster.cp1.address }}:2380
       etcdutl snapshot restore /var/lib/etcd-backup.db --data-dir /var/lib/etcd-new \
-        --name "$(hostname)" --initial-cluster "$(hostname)=$url" --initial-advertise-peer-urls "$url"
+        --name "$(uname -n)" --initial-cluster "$(uname -n)=$url" --initial-advertise-peer-urls "$url"
       mv /etc/kubernetes/manifests/etcd.yaml /root/
       while [ -n "$(crictl ps -q --name '^etcd$')" ]; do sleep 1; done
       mv /var/lib/etcd/member /var/lib/etcd-old

@@ -19,9 +19,10 @@ tasks:
       [ "$1" = join ] || exec /usr/bin/kubeadm "$@"
       /usr/bin/kubeadm join phase control-plane-prepare all --config /kind/kubeadm.conf
       first=$(sed -n 's|.*server: https://\(.*\):6443|\1|p' /etc/kubernetes/admin.conf)
+      address=$(ip -4 address show eth0 | grep -oP 'inet \K[^/]+')
       cd /etc/kubernetes/pki/etcd
       curl --silent --show-error --cacert ca.crt --cert healthcheck-client.crt --key healthcheck-client.key \
-        "https://$first:2379/v3/cluster/member/add" --data "{\"peerURLs\": [\"https://$(hostname -i):2380\"]}"
+        "https://$first:2379/v3/cluster/member/add" --data "{\"peerURLs\": [\"https://$address:2380\"]}"
       exec /usr/bin/kubeadm "$@" --skip-phases preflight
       END
 - name: join

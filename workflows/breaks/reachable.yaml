@@ -21,7 +21,7 @@ tasks:
       cat >/patches/etcd.yaml <<END
       metadata:
         annotations:
-          kubeadm.kubernetes.io/etcd.advertise-client-urls: https://$(hostname):2479
+          kubeadm.kubernetes.io/etcd.advertise-client-urls: https://$(uname -n):2479
       END
 - name: join
   timeout: 5m

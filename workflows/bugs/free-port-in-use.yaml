@@ -22,10 +22,11 @@ tasks:
   exec:
     nodes: cp1
     script: |
+      address=$(ip -4 address show eth0 | grep -oP 'inet \K[^/]+')
       cat >/tmp/kubeadm.yaml <<END
       apiVersion: kubeadm.k8s.io/v1beta4
       kind: InitConfiguration
-      localAPIEndpoint: {advertiseAddress: "$(hostname -I | cut -d' ' -f1)"}
+      localAPIEndpoint: {advertiseAddress: "$address"}
       nodeRegistration:
         imagePullPolicy: Never
         # a container cannot pass these

@@ -48,7 +48,7 @@ tasks:
     script: |
       export ETCDCTL_CACERT=/etc/kubernetes/pki/etcd/ca.crt ETCDCTL_CERT=/etc/kubernetes/pki/etcd/server.crt
       export ETCDCTL_KEY=/etc/kubernetes/pki/etcd/server.key
-      id=$(etcdctl member list | awk -F ', ' -v own="$(hostname)" '$3 != own {print $1}')
+      id=$(etcdctl member list | awk -F ', ' -v own="$(uname -n)" '$3 != own {print $1}')
       until [ -z "$id" ] || etcdctl member remove "$id"; do sleep 1; done
   expect:
     members: {voters: 1, learners: 0}

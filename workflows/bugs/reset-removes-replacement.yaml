@@ -46,9 +46,10 @@ tasks:
     nodes: cp3
     script: |
       name=${HOSTNAME%3}2
+      address=$(ip -4 address show eth0 | grep -oP 'inet \K[^/]+')
       $(cat /root/join) --node-name "$name" --ignore-preflight-errors all
       pod() { kubectl --kubeconfig /etc/kubernetes/admin.conf -n kube-system get pod "kube-apiserver-$name" -o yaml; }
-      until pod | grep "advertise-address.endpoint: $(hostname -i):"; do sleep 1; done
+      until pod | grep "advertise-address.endpoint: $address:"; do sleep 1; done
   # a script runs this join, so joinder does not know why its member has no name yet
   breaks: {nodes: cp3, harm: [unstarted-learner]}
   expect:

@@ -23,7 +23,7 @@ tasks:
   exec:
     nodes: cp1
     script: |
-      kubectl -n kube-system wait --for=create --timeout=2m "pod/etcd-$(hostname)"
+      kubectl -n kube-system wait --for=create --timeout=2m "pod/etcd-$(uname -n)"
       manifest=/etc/kubernetes/manifests/etcd.yaml
       # Without the kubelet, etcd keeps running whatever its manifest says.
       systemctl stop kubelet

@@ -45,7 +45,7 @@ tasks:
 - name: drain
   exec:
     nodes: cp1
-    script: kubectl drain "$(hostname)" --ignore-daemonsets
+    script: kubectl drain "$(uname -n)" --ignore-daemonsets
 - name: upgrade
   timeout: 20m
   upgrade: {to: "{{ .vars.to }}"}
@@ -56,7 +56,7 @@ tasks:
 - name: uncordon
   exec:
     nodes: cp1
-    script: kubectl uncordon "$(hostname)"
+    script: kubectl uncordon "$(uname -n)"
 - name: reset
   timeout: 5m
   reset: {nodes: [cp2, workers]}

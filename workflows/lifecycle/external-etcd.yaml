@@ -41,11 +41,12 @@ tasks:
     nodes: workers
     parallel: true
     script: |
+      address=$(ip -4 address show eth0 | grep -oP 'inet \K[^/]+')
       cat > /root/etcd.yaml <<END
       apiVersion: kubeadm.k8s.io/v1beta4
       kind: InitConfiguration
       nodeRegistration: {name: $HOSTNAME}
-      localAPIEndpoint: {advertiseAddress: $(hostname -i)}
+      localAPIEndpoint: {advertiseAddress: $address}
       ---
       apiVersion: kubeadm.k8s.io/v1beta4
       kind: ClusterConfiguration
@@ -88,8 +89,9 @@ tasks:
     script: &grow |
       pki=/etc/kubernetes/pki/etcd
       etcdctl() { command etcdctl --endpoints https://10.213.99.12:2379 --cacert $pki/ca.crt --cert $pki/server.crt --key $pki/server.key "$@"; }
+      address=$(ip -4 address show eth0 | grep -oP 'inet \K[^/]+')
       # etcd refuses while the last new member has been connected for less than 5 s
-      until added=$(etcdctl member add "$HOSTNAME" --learner --peer-urls "https://$(hostname -i):2380"); do sleep 1; done
+      until added=$(etcdctl member add "$HOSTNAME" --learner --peer-urls "https://$address:2380"); do sleep 1; done
       list=$(sed -n 's/^ETCD_INITIAL_CLUSTER=//p' <<< "$added")
       cat >> /root/etcd.yaml <<END
           - {name: initial-cluster-state, value: existing}
@@ -97,7 +99,7 @@ tasks:
       END
       kubeadm init phase etcd local --config /root/etcd.yaml
       systemctl restart kubelet
-      until etcdctl member promote "$(etcdctl member list | grep "$(hostname -i):2380" | cut -d, -f1)"; do sleep 1; done
+      until etcdctl member promote "$(etcdctl member list | grep "$address:2380" | cut -d, -f1)"; do sleep 1; done
 - name: write with three
   exec:
     nodes: cp1
@@ -119,7 +121,8 @@ tasks:
     script: |
       pki=/etc/kubernetes/pki/etcd
       etcdctl() { command etcdctl --endpoints https://10.213.99.16:2379 --cacert $pki/ca.crt --cert $pki/server.crt --key $pki/server.key "$@"; }
-      until etcdctl member remove "$(etcdctl member list | grep "$(hostname -i):2380" | cut -d, -f1)"; do sleep 1; done
+      address=$(ip -4 address show eth0 | grep -oP 'inet \K[^/]+')
+      until etcdctl member remove "$(etcdctl member list | grep "$address:2380" | cut -d, -f1)"; do sleep 1; done
       rm /etc/kubernetes/manifests/etcd.yaml
 - name: write with one
   exec: {nodes: cp1, script: *write}

@@ -100,6 +100,7 @@ impl Watch<'_> {
                 _ = searches.tick() => {
                     // After an error, the detector reports that kubeadm.
                     let _ = for_each_kubeadm(self.files, KubeadmFile::wrap_if_installed);
+                    self.report_ends_of_unseen();
                     self.report_unseen(lock(&self.detector).find_running());
                 }
             }
@@ -107,6 +108,7 @@ impl Watch<'_> {
 
         drop(listener);
         let _ = timeout(DRAIN_TIMEOUT, shims.count()).await;
+        self.report_ends_of_unseen();
         self.report_unseen(lock(&self.detector).find_trace());
         Ok(())
     }
@@ -136,6 +138,13 @@ impl Watch<'_> {
             let report = ShimReport::Exited { code: None };
             self.responder
                 .send(CallResult::WatchedKubeadm { pid, report });
+        }
+    }
+
+    fn report_ends_of_unseen(&self) {
+        for unseen in lock(&self.detector).take_ended() {
+            self.responder
+                .send(CallResult::UnseenKubeadmEnded { unseen });
         }
     }
 

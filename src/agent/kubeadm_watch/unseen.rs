@@ -1,6 +1,6 @@
 //! Notices a kubeadm that has not gone through the shim, such as a binary in an unusual directory.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::PathBuf;
 use std::time::SystemTime;
@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 use super::report::KubeadmCommand;
 use joinder_model::event::inspection::KUBELET_FLAGS;
 use joinder_model::event::upstream::kubeadm_args::KubeadmArgs;
+use joinder_system::clock::Stamp;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UnseenKubeadm {
@@ -20,6 +21,9 @@ pub struct UnseenKubeadm {
     pub argv: Vec<String>,
     #[serde(default)]
     pub is_older_than_watch: bool,
+    /// Of its process, whose end is then reported too.
+    #[serde(default)]
+    pub first_seen: Option<Stamp>,
 }
 
 /// A running kubeadm that changes the cluster.
@@ -29,12 +33,20 @@ struct KubeadmProcess {
     argv: Vec<String>,
 }
 
+#[derive(Clone, Copy)]
+struct Suspect {
+    pid: u32,
+    first_seen: Stamp,
+}
+
 pub(super) struct UnseenDetector {
     older_pids: BTreeSet<u32>,
     seen_pids: BTreeSet<u32>,
     has_seen_change: bool,
     /// Found by the last search. A shim's report may still be on its way.
-    suspect_pid: Option<u32>,
+    suspect: Option<Suspect>,
+    /// Those that were described and still run, by PID.
+    running: BTreeMap<u32, UnseenKubeadm>,
     kubelet_flags_written: Option<SystemTime>,
 }
 
@@ -46,7 +58,8 @@ impl UnseenDetector {
                 .collect(),
             seen_pids: BTreeSet::new(),
             has_seen_change: false,
-            suspect_pid: None,
+            suspect: None,
+            running: BTreeMap::new(),
             kubelet_flags_written: kubelet_flags_written(),
         }
     }
@@ -60,20 +73,36 @@ impl UnseenDetector {
     pub(super) fn find_running(&mut self) -> Option<UnseenKubeadm> {
         let KubeadmProcess { pid, binary, argv } =
             list_changing_kubeadms().find(|process| !self.seen_pids.contains(&process.pid))?;
-        if self.suspect_pid.replace(pid) != Some(pid) {
+        let Some(suspect) = self.suspect.filter(|suspect| suspect.pid == pid) else {
+            let first_seen = Stamp::now();
+            self.suspect = Some(Suspect { pid, first_seen });
             return None;
-        }
+        };
 
         self.seen_pids.insert(pid);
         self.has_seen_change = true;
-        Some(UnseenKubeadm {
+        let unseen = UnseenKubeadm {
             reason: format!(
                 "{} is not watched; install it as /usr/bin/kubeadm or /usr/local/bin/kubeadm, and set `forInstaller: true` in `cluster`",
                 binary.display()
             ),
             argv,
             is_older_than_watch: self.older_pids.contains(&pid),
-        })
+            first_seen: Some(suspect.first_seen),
+        };
+        self.running.insert(pid, unseen.clone());
+        Some(unseen)
+    }
+
+    /// Returns those of [`Self::find_running`] that have ended since the last call.
+    pub(super) fn take_ended(&mut self) -> Vec<UnseenKubeadm> {
+        let has_ended = |pid: u32| {
+            Process::new(pid.cast_signed())
+                .and_then(|it| it.exe())
+                .is_err()
+        };
+        let ended = self.running.extract_if(.., |pid, _| has_ended(*pid));
+        ended.map(|(_pid, unseen)| unseen).collect()
     }
 
     /// Finds the trace of a kubeadm that was too quick for [`Self::find_running`], or has another name.

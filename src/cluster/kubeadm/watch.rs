@@ -55,6 +55,7 @@ pub enum WatchEvent {
     Started(WatchedRun),
     Ended(EndedRun),
     Unseen(UnseenKubeadm),
+    UnseenEnded(UnseenKubeadm),
 }
 
 /// Makes the invariants that must know of each kubeadm inconclusive.
@@ -125,6 +126,9 @@ impl<'a> KubeadmWatch<'a> {
                     }
                 }
                 CallResult::UnseenKubeadm { unseen } => on_event(WatchEvent::Unseen(unseen)),
+                CallResult::UnseenKubeadmEnded { unseen } => {
+                    on_event(WatchEvent::UnseenEnded(unseen))
+                }
                 _ => return Ok(()),
             }
         }

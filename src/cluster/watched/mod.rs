@@ -1,12 +1,17 @@
 //! Watches a cluster that commands create, with joinder, kind or kinder. Nothing here removes a container, or makes a command wait.
 //!
-//! `watcher` finds the containers, `visitor` follows each node from its start to its end, and `cluster` is what the nodes share.
+//! `job_clusters` knows which clusters are the job's, `watcher` finds their containers, `visitor` follows each node from its start to its
+//! end, and `cluster` is what the nodes share.
 
 mod cluster;
+mod job_clusters;
+mod log_follower;
 mod notices;
 mod outage;
 mod visitor;
 mod watcher;
 
-pub use notices::publish_watch_failure;
+pub use cluster::WatchSettings;
+pub use log_follower::LogQuery;
+pub use notices::{publish_notice, publish_watch_failure};
 pub use watcher::ClusterWatcher;

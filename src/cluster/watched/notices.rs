@@ -3,7 +3,7 @@
 use joinder_model::event::{Event, WatchNotice};
 use joinder_model::state::Bus;
 
-pub(super) fn publish_notice(events: &Bus, notice: WatchNotice) {
+pub fn publish_notice(events: &Bus, notice: WatchNotice) {
     events.publish(Event::Watched { notice });
 }
 

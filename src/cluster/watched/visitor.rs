@@ -1,6 +1,7 @@
 //! Follows one node of a watched cluster: attaches to it, records kubeadm, and notices when it stops, returns or is deleted.
 
 use std::cell::Cell;
+use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -11,6 +12,7 @@ use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 
 use super::cluster::WatchedCluster;
+use super::log_follower::follow_logs;
 use super::notices::{publish_notice, publish_watch_failure};
 use super::outage::NodeOutage;
 use crate::agent_client::AgentError;
@@ -35,7 +37,7 @@ const REMOVE_AGENT_SCRIPT: &str = "[ -e /kind/real ] || rm -f /kind/joinder";
 
 #[derive(Debug, Error)]
 enum AttachError {
-    #[error("it has no IPv4 address")]
+    #[error("it has no IP address")]
     NoAddress,
     #[error("cannot read joinder's own binary: {0}")]
     OwnBinary(#[from] std::io::Error),
@@ -93,12 +95,12 @@ impl Visitor<'_> {
         role: Role,
         leave: &CancellationToken,
     ) -> Result<(), AttachError> {
-        let node = Arc::new(self.attach(role).await?);
+        let inspected = self.engine.inspect_container(&self.container.name).await?;
+        let node = Arc::new(self.attach(&inspected, role).await?);
         let kubernetes = node.read_kubernetes_version().await.unwrap_or_default();
         let kubeadm = self.cluster.kubeadm();
         let watch = KubeadmWatch::start_with_call(&kubeadm, &node, self.visit_call()).await?;
-        self.cluster
-            .add_node(&node, self.container.image.clone(), kubernetes);
+        self.cluster.add_node(&node, &inspected, kubernetes);
 
         let end = leave.child_token();
         let follow_container = async {
@@ -111,8 +113,16 @@ impl Visitor<'_> {
             end.cancel();
             deletion
         };
-        let ((), deletion) =
-            tokio::join!(self.follow_kubeadm(watch, &node, &end), follow_container);
+        let logs = follow_logs(
+            &node,
+            &self.cluster.settings.log_queries,
+            self.cluster.events,
+        );
+        let ((), _, deletion) = tokio::join!(
+            self.follow_kubeadm(watch, &node, &end),
+            end.run_until_cancelled(logs),
+            follow_container
+        );
 
         if deletion.is_none() {
             self.finish_visit(&node).await;
@@ -120,13 +130,13 @@ impl Visitor<'_> {
         Ok(())
     }
 
-    async fn attach(&self, role: Role) -> Result<Node, AttachError> {
-        let inspected = self.engine.inspect_container(&self.container.name).await?;
+    async fn attach(&self, inspected: &Container, role: Role) -> Result<Node, AttachError> {
+        let address = advertised_address(inspected).or(inspected.ipv6_address.map(IpAddr::V6));
         let identity = NodeIdentity {
             name: self.container.name.clone(),
             role,
             index: self.cluster.next_node_index(),
-            address: advertised_address(&inspected).ok_or(AttachError::NoAddress)?,
+            address: address.ok_or(AttachError::NoAddress)?,
             has_disks: false,
         };
         self.copy_agent_if_missing().await?;
@@ -134,8 +144,8 @@ impl Visitor<'_> {
     }
 
     fn is_external_etcd(&self) -> bool {
-        let role = label::role_in_cluster(&self.container.labels, &self.cluster.plan.cluster);
-        role == Some(EXTERNAL_ETCD_ROLE)
+        let membership = label::find_membership(&self.container.labels);
+        membership.is_some_and(|membership| membership.role == EXTERNAL_ETCD_ROLE)
     }
 
     /// The nodes that a joinder has created come with their agent.
@@ -154,7 +164,7 @@ impl Visitor<'_> {
     }
 
     fn visit_call(&self) -> Call {
-        let kubeadm_files = if self.cluster.plan.is_enforced {
+        let kubeadm_files = if self.cluster.settings.plan.is_enforced {
             KubeadmFiles::Wrapped
         } else {
             KubeadmFiles::Untouched
@@ -204,7 +214,7 @@ impl Visitor<'_> {
 
     /// The last command may have deleted, stopped or restarted the node a moment ago.
     async fn finish_visit(&self, node: &Node) {
-        let has_own_files = self.lacks_agent() || self.cluster.plan.is_enforced;
+        let has_own_files = self.lacks_agent() || self.cluster.settings.plan.is_enforced;
         let is_clean = match self.read_state().await {
             ContainerState::Deleted => return self.report_deletion(node, Stamp::now()),
             ContainerState::Stopped | ContainerState::Paused => {
@@ -327,6 +337,7 @@ impl Visitor<'_> {
                 drop(sender.send(ended));
             }
             WatchEvent::Unseen(unseen) => self.report_unseen(unseen, node),
+            WatchEvent::UnseenEnded(unseen) => self.report_end_of_unseen(unseen, node),
             WatchEvent::Started(_) | WatchEvent::Ended(_) => {}
         });
 
@@ -353,10 +364,7 @@ impl Visitor<'_> {
     /// inconclusive. Any other gets only a notice: recording is off, it began before the watch, or no invariant needs it.
     fn report_unseen(&self, unseen: UnseenKubeadm, node: &Node) {
         let events = self.cluster.events;
-        let is_missed_join = self.cluster.plan.is_enforced
-            && !unseen.is_older_than_watch
-            && KubeadmArgs::parse(&unseen.argv).may_be_join();
-        if is_missed_join {
+        if self.is_missed_join(&unseen) {
             let reason = "it was not started as /usr/bin/kubeadm or /usr/local/bin/kubeadm";
             let reason = if unseen.argv.is_empty() {
                 unseen.reason
@@ -370,7 +378,23 @@ impl Visitor<'_> {
         let notice = WatchNotice::UnrecordedKubeadm {
             node: node.name.clone(),
             argv: unseen.argv,
+            began: unseen.first_seen,
         };
         publish_notice(events, notice);
+    }
+
+    fn is_missed_join(&self, unseen: &UnseenKubeadm) -> bool {
+        self.cluster.settings.plan.is_enforced
+            && !unseen.is_older_than_watch
+            && KubeadmArgs::parse(&unseen.argv).may_be_join()
+    }
+
+    fn report_end_of_unseen(&self, unseen: UnseenKubeadm, node: &Node) {
+        let notice = WatchNotice::UnrecordedKubeadmEnded {
+            node: node.name.clone(),
+            argv: unseen.argv,
+            began: unseen.first_seen.filter(|_| !unseen.is_older_than_watch),
+        };
+        publish_notice(self.cluster.events, notice);
     }
 }

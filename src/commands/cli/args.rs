@@ -36,7 +36,7 @@ pub(super) struct WorkflowArgs {
     /// Accepted for kinder's sake; after a failure, only cleanup tasks run in any case
     #[arg(long)]
     pub(super) exit_on_task_error: bool,
-    /// Name of the cluster to watch [default: that of the first `create cluster`]
+    /// Name of the cluster to watch [default: the one that the commands create]
     #[arg(long)]
     pub(super) name: Option<String>,
     #[command(flatten)]
@@ -139,16 +139,43 @@ pub(super) struct ExecArgs {
     pub(super) command: Vec<String>,
 }
 
+/// A wrapped command runs once, here, and creates its nodes itself.
+const FLAGS_FOR_WORKFLOWS: [&str; 20] = [
+    "files",
+    "vars",
+    "cases",
+    "skip",
+    "list",
+    "repeat",
+    "until_fail",
+    "seed",
+    "rerun_failed",
+    "jobs",
+    "on",
+    "part",
+    "retain",
+    "kubernetes",
+    "etcd_version",
+    "endpoint",
+    "ip_family",
+    "etcd_on",
+    "volume",
+    "fast",
+];
+
 #[derive(Debug, Default, Args)]
 #[command(
     args = refused_flags(),
     group = ArgGroup::new("preview").args(["list", "dry_run"]),
-    after_help = "Examples:\n  joinder run join/first\n  joinder run join/untimed --kubeadm ./kubeadm\n  joinder run join/untimed --config kubeadm.yaml\n  joinder run join/matrix --case order=parallel,controlPlanes=3 --kubernetes v1.37.2\n  joinder run faults/ --list\n\nProgress and results go to standard error; the output of --list and --dry-run goes to standard output."
+    after_help = "Examples:\n  joinder run -- ./hack/e2e.sh\n  joinder run join/first\n  joinder run join/untimed --kubeadm ./kubeadm\n  joinder run join/untimed --config kubeadm.yaml\n  joinder run join/matrix --case order=parallel,controlPlanes=3 --kubernetes v1.37.2\n  joinder run faults/ --list\n\nProgress and results go to standard error; the output of --list and --dry-run goes to standard output."
 )]
 pub(super) struct RunArgs {
     /// Workflow files, directories, examples from `joinder get workflows`, or groups of examples such as join/
-    #[arg(required_unless_present = "rerun_failed", value_name = "FILE|DIR")]
+    #[arg(required_unless_present_any = ["rerun_failed", "command"], value_name = "FILE|DIR")]
     pub(super) files: Vec<PathBuf>,
+    /// In place of a workflow, a command that creates a cluster with kind or kinder; joinder checks its etcd
+    #[arg(last = true, conflicts_with_all = FLAGS_FOR_WORKFLOWS)]
+    pub(super) command: Vec<String>,
     #[command(flatten)]
     pub(super) vars: VarArgs,
     #[command(flatten)]
@@ -171,7 +198,7 @@ pub(super) struct RunArgs {
     pub(super) fast_upgrades: bool,
     #[command(flatten)]
     pub(super) enforcement: Enforcement,
-    /// Directory for events and logs [default: $ARTIFACTS, else ./_artifacts/RUN]
+    /// Directory for events and logs [default: $ARTIFACTS, for a command $ARTIFACTS/joinder, else ./_artifacts/RUN]
     #[arg(long, value_name = "DIR")]
     pub(super) artifacts: Option<PathBuf>,
     /// Print the plan of each case without running anything

@@ -17,7 +17,7 @@ use joinder_tasks::plan::{Language, Plan, Step, Task};
 pub(super) fn describe_plan(plan: &Plan, options: &ClusterOptions) -> String {
     let mut text = format!("{}\n", title(plan));
     match &plan.language {
-        Language::V2 if plan.watch.is_some() => write_disabled_invariants(plan, &mut text),
+        Language::V2 if !plan.creates_nodes() => write_disabled_invariants(plan, &mut text),
         Language::V2 => write_cluster(plan, options, &mut text),
         // A workflow of version 1, the format of the tool kinder, describes no cluster. It only runs commands.
         Language::V1 { artifacts } => {
@@ -26,16 +26,16 @@ pub(super) fn describe_plan(plan: &Plan, options: &ClusterOptions) -> String {
     }
 
     if let Some(watch) = &plan.watch {
-        let effect = if watch.is_enforced {
-            "are enforced"
-        } else {
-            "only warn"
+        let cluster = match &watch.cluster {
+            Some(name) => format!("the cluster {name}, once a command creates it"),
+            None => "any cluster that a command creates".to_owned(),
         };
-        let _ = writeln!(
-            text,
-            "  watches: the cluster {}, once a command creates it; its invariants {effect}",
-            watch.cluster
-        );
+        let effect = if watch.is_enforced {
+            "; all its invariants are enforced"
+        } else {
+            ""
+        };
+        let _ = writeln!(text, "  watches: {cluster}{effect}");
     }
 
     for warning in plan.warnings() {
@@ -319,6 +319,9 @@ fn write_task(task: &Task, indent: &str, text: &mut String) {
 }
 
 fn describe_task_options(task: &Task) -> String {
+    if task.is_wrapped_command() {
+        return "without a timeout".to_owned();
+    }
     let mut text = format!("at most {}", human_duration(task.timeout.duration()));
     if task.force {
         text += ", even after a failure";

@@ -42,7 +42,7 @@ pub enum Exit {
     Leftovers,
     /// All passed.
     Passed,
-    /// The exit code of a command that ran in a node.
+    /// The exit code of a user's command: one that ran in a node, or one that `run` wraps.
     Remote(u8),
 }
 

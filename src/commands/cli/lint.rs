@@ -12,7 +12,7 @@ use joinder_model::text::make_printable;
 use joinder_model::text::style::count_of;
 use joinder_model::workflow::{ClusterSpec, Endpoint};
 use joinder_system::shell::quoted;
-use joinder_tasks::plan::PlanOptions;
+use joinder_tasks::plan::{PlanOptions, WatchFlags};
 
 /// Runs `joinder lint`: checks the configuration files of kubeadm or kind among `paths`, and then the workflows. Fails with the
 /// mistakes of all of them.
@@ -47,6 +47,11 @@ pub(super) fn lint(paths: &[PathBuf], vars: &VarArgs) -> CommandResult {
 fn lint_workflows(paths: &[PathBuf], vars: &VarArgs, have_others_passed: bool) -> CommandResult {
     let options = PlanOptions {
         checks_kubeadm_documents: true,
+        // A file is right if some command line can run it.
+        watch: WatchFlags {
+            cluster: None,
+            is_enforced: true,
+        },
         ..base_plan_options(&vars.vars)
     };
     let files = load_workflows(paths, &options)?;

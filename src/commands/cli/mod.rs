@@ -61,6 +61,7 @@ mod version_flag;
 mod version_labels;
 mod watch;
 mod workflow_keys;
+mod wrapped_command;
 
 pub use dispatch::main;
 pub use exit::Exit;

@@ -18,7 +18,7 @@ use super::select_cases::load_selected_cases;
 use super::signals::connect_engine_unless_stopped;
 use super::{
     CommandResult, Exit, Failure, InvokedAs, OutputFormat, Signals, UsageError, dry_run,
-    list_cases, rerun, stderr, stdout,
+    list_cases, rerun, stderr, stdout, wrapped_command,
 };
 use crate::pods::{JobRequest, Outbox, PodJob, RunIdentity};
 use crate::runner::{
@@ -31,7 +31,7 @@ use joinder_model::event::ENFORCE_FLAG;
 use joinder_model::ledger::file::RunPart;
 use joinder_model::state::Bus;
 use joinder_model::text::make_printable;
-use joinder_report::{ArtifactsError, results_as_json};
+use joinder_report::{ArtifactsError, Verbosity, results_as_json};
 use joinder_system::clock::Stamp;
 use joinder_system::random;
 use joinder_system::secret::mask;
@@ -150,7 +150,7 @@ fn check_each_plan_has_cluster(plans: &[&Plan]) -> Result<(), UsageError> {
     let mut plans = plans.iter();
     match plans.find(|plan| !plan.creates_nodes() && plan.watch.is_none()) {
         Some(plan) => Err(UsageError(format!(
-            "{ENFORCE_FLAG} needs a cluster, but no `create cluster` in {} names one; if a script creates it, pass its name with --name",
+            "{ENFORCE_FLAG} needs a cluster, but {} neither creates one nor runs a command that could",
             plan.file
         ))),
         None => Ok(()),
@@ -352,6 +352,19 @@ fn run_options(
         is_quiet: false,
     };
 
+    if !args.command.is_empty() {
+        if !args.display.verbose {
+            options.display.verbosity = Verbosity::Quiet;
+        }
+        if let (None, Some(folder)) = (
+            &args.artifacts,
+            wrapped_command::find_folder_in_job_artifacts(),
+        ) {
+            options.artifacts = Some(folder);
+            options.layout = FolderLayout::InsideJob;
+        }
+    }
+
     // A pod writes its results into the folder that is sent to the user's machine (its outbox), and needs a cluster
     // name that no other pod uses.
     if let Some(outbox) = placement.outbox_if_in_pod() {
@@ -416,7 +429,10 @@ fn load_cases(
         return rerun::plan_failed_cases(&earlier_run.cases, dir, plan_options);
     }
 
-    let plans = load_selected_cases(&args.files, plan_options, &args.select)?;
+    let plans = match args.command.split_first() {
+        Some((program, args)) => vec![wrapped_command::plan(program, args, plan_options)?],
+        None => load_selected_cases(&args.files, plan_options, &args.select)?,
+    };
     Ok(plans
         .into_iter()
         .map(|plan| SeededCase::new(plan, seed))
@@ -593,7 +609,7 @@ impl RunCommand<'_> {
     ) -> CommandResult {
         let started = Stamp::now();
         // Each run leaves a link to its folder, so without that link the user is probably new.
-        let is_first_run = !Path::new(LATEST_LINK).exists();
+        let is_first_run = !Path::new(LATEST_LINK).exists() && self.args.command.is_empty();
 
         let events = Bus::new();
         let kinder_console = self.start_kinder_console(&events);
@@ -610,7 +626,9 @@ impl RunCommand<'_> {
 
         // A case that could not be set up, for example for lack of an image, ends the run, but the reports are still completed.
         let setup_failure = ended_run.setup_error.map(Failure::from);
-        let exit = self.exit_code(ended_run.summary, setup_failure.as_ref());
+        let command_failure = events.read_state(wrapped_command::find_failure);
+        let exit = command_failure
+            .unwrap_or_else(|| self.exit_code(ended_run.summary, setup_failure.as_ref()));
         let abort_result = self.signals.check_not_aborted();
         let duration = Stamp::now().since(started);
         self.report_own_resource_use(&events, duration);
@@ -625,6 +643,9 @@ impl RunCommand<'_> {
             print_retain_hints(cluster_names, abort_result.is_err());
         }
 
+        if let Some(exit) = command_failure {
+            return Ok(exit);
+        }
         abort_result?;
         if let Some(failure) = setup_failure {
             return Err(failure);
@@ -713,6 +734,9 @@ impl RunCommand<'_> {
 
     fn repeat_command(&self, case: &ScheduledCase) -> String {
         match self.style {
+            OutputStyle::Joinder if case.plan.wraps_command() => {
+                wrapped_command::format_repeat_command(&self.args.command, &self.options.cluster)
+            }
             OutputStyle::Joinder => describe_case(&self.options, case).command(),
             OutputStyle::Kinder => kinder_repeat_command(self.args, &case.plan),
         }

@@ -72,9 +72,11 @@ async fn run_and_clean_up(sequence: TaskSequence<'_>, context: &mut CaseContext)
         events: &context.events.clone(),
         stop,
     };
-    let SequenceEnd { may_have_nodes } = watch
-        .watch_during(Box::pin(sequence.run_all(context)))
-        .await;
+    let run_tasks = async |job_variable: Option<_>| {
+        context.env.extend(job_variable);
+        Box::pin(sequence.run_all(context)).await
+    };
+    let SequenceEnd { may_have_nodes } = watch.watch_during(run_tasks).await;
     // Without this, the reports would show a stopped task and no reason.
     if let Some(reason) = stop.abort.reason() {
         context

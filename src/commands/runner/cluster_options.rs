@@ -102,7 +102,7 @@ impl Connectivity {
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Args)]
 pub(crate) struct Enforcement {
-    /// Fail if an invariant is violated in a cluster that the workflow's commands create; joinder then writes to its etcd, and wraps its kubeadm. `JOINDER_ENFORCE_INVARIANTS=1` does the same
+    /// Judge more invariants in a cluster that commands create, and require their evidence; joinder then writes to its etcd, and wraps its kubeadm. `JOINDER_ENFORCE_INVARIANTS=1` does the same
     #[arg(long)]
     enforce_invariants: bool,
 }

@@ -45,7 +45,7 @@ pub(super) async fn run_kinder_case(context: &WatchContext<'_>) -> CaseResult {
     let judge = LiveJudge::start(plan, CustomPrograms::default(), events, &stop.child());
     let mut case = KinderCase {
         judge: &judge,
-        env: &plan.env,
+        env: plan.env.clone(),
         events,
         stop,
         // These tasks clean up, so the first Ctrl-C must not stop them.
@@ -53,12 +53,13 @@ pub(super) async fn run_kinder_case(context: &WatchContext<'_>) -> CaseResult {
         interruption: None,
         output_readers: JoinSet::new(),
     };
-    let run_tasks = async {
+    let run_tasks = async |job_variable: Option<_>| {
+        case.env.extend(job_variable);
         for task in &plan.tasks {
             case.run_or_skip(task).await;
         }
     };
-    let watched_tasks = context.watch_during(Box::pin(run_tasks));
+    let watched_tasks = Box::pin(context.watch_during(run_tasks));
     judge.record_signal_during(stop, watched_tasks).await;
 
     // A failure takes precedence over a Ctrl-C.
@@ -91,7 +92,7 @@ impl Interruption {
 
 struct KinderCase<'a> {
     judge: &'a LiveJudge,
-    env: &'a [(String, String)],
+    env: Vec<(String, String)>,
     events: &'a Bus,
     stop: &'a Stop,
     /// Ends tasks with `force: true`: at the second Ctrl-C, or at the third if the second one was
@@ -186,7 +187,10 @@ impl KinderCase<'_> {
     /// Turns the task's `cmd` step into a program that can be started. As in a shell, a name
     /// without `/` is searched in `PATH`.
     fn resolve_command(&self, task: &Task) -> Result<TaskCommand, StartError> {
-        let Step::Cmd(Cmd { program, args, dir }) = &task.step else {
+        let Step::Cmd(Cmd {
+            program, args, dir, ..
+        }) = &task.step
+        else {
             return Err(StartError::UnsupportedStep(task.step.key().to_owned()));
         };
         let path = if program.contains('/') {
@@ -202,7 +206,7 @@ impl KinderCase<'_> {
                 program: path,
                 args: args.clone(),
                 dir: dir.clone(),
-                env: self.env.to_vec(),
+                env: self.env.clone(),
                 merge_streams: true,
             },
         })

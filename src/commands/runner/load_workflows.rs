@@ -9,7 +9,9 @@ use joinder_cluster::config_file::Format;
 use joinder_containers::image;
 use joinder_model::workflow::{Problems, ReleaseLabels, closest_name};
 use joinder_system::env;
-use joinder_tasks::plan::{ClusterFlags, OFFLINE_VARIABLE, PlanOptions, PlannedFile, VERSION_VAR};
+use joinder_tasks::plan::{
+    ClusterFlags, OFFLINE_VARIABLE, Plan, PlanOptions, PlannedFile, VERSION_VAR,
+};
 
 #[derive(Debug)]
 pub(crate) struct WorkflowFile {
@@ -84,19 +86,19 @@ pub(crate) fn load_workflows(
     }
 
     check_variables(options, &files)?;
-    // If joinder's own environment has the variable, commands inherit it.
-    if let Some(is_offline) = options.cluster.offline
-        && is_offline != env::is_enabled(OFFLINE_VARIABLE)
-    {
-        pass_offline_to_commands(is_offline, &mut files);
+    for plan in files.iter_mut().flat_map(|file| &mut file.contents.plans) {
+        pass_offline_to_commands(options, plan);
     }
     Ok(files)
 }
 
-/// Makes `--offline` or `--online` apply to the clusters that `cmd` tasks create, which is how kinder's workflows get theirs.
-fn pass_offline_to_commands(is_offline: bool, files: &mut [WorkflowFile]) {
-    let value = if is_offline { "1" } else { "0" };
-    for plan in files.iter_mut().flat_map(|file| &mut file.contents.plans) {
+/// Makes `--offline` or `--online` apply to the clusters that `cmd` tasks create with joinder, which is how kinder's workflows get theirs.
+pub(crate) fn pass_offline_to_commands(options: &PlanOptions, plan: &mut Plan) {
+    // If joinder's own environment has the variable, commands inherit it.
+    if let Some(is_offline) = options.cluster.offline
+        && is_offline != env::is_enabled(OFFLINE_VARIABLE)
+    {
+        let value = if is_offline { "1" } else { "0" };
         plan.env
             .push((OFFLINE_VARIABLE.to_owned(), value.to_owned()));
     }

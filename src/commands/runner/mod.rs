@@ -68,6 +68,7 @@ pub(crate) use images::{
 };
 pub(crate) use jobs::ExtraJob;
 pub(crate) use kinder_case::is_kinder_workflow;
+pub(crate) use load_workflows::pass_offline_to_commands;
 pub(crate) use load_workflows::{
     LoadError, WorkflowFile, base_plan_options, load_workflows, suggest_name,
 };

@@ -26,11 +26,13 @@ pub(crate) struct RunOptions {
     pub(crate) is_quiet: bool,
 }
 
-/// Whose rules apply to the artifacts of a workflow in kinder's language.
+/// Whose rules apply to the artifacts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum FolderLayout {
     Joinder,
     Kinder,
+    /// They are in a folder of joinder's inside the `$ARTIFACTS` of a wrapped command.
+    InsideJob,
 }
 
 #[derive(Clone, Debug, Default)]

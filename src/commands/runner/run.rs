@@ -165,9 +165,9 @@ impl Run<'_> {
     }
 
     /// Whoever names a folder with `--artifacts` would take the other run's results there for these. kinder's
-    /// `test workflow` accepts a folder that is in use.
+    /// `test workflow` accepts a folder that is in use, and so do the wrapped commands of one job.
     fn may_use_subfolder(&self) -> bool {
-        self.options.artifacts.is_none() || self.options.layout == FolderLayout::Kinder
+        self.options.artifacts.is_none() || self.options.layout != FolderLayout::Joinder
     }
 
     fn choose_folder(&self, schedule: &[ScheduledCase]) -> RunFolder {
@@ -355,7 +355,7 @@ impl Run<'_> {
             run_id: self.id,
             cluster_options: &self.options.cluster,
             lifetime: if keeps_cluster {
-                Lifetime::UntilDeleted
+                Lifetime::Retained
             } else {
                 Lifetime::Process
             },
@@ -374,9 +374,7 @@ impl Run<'_> {
         let running_case = Box::pin(run_case(&case.plan, &mut context, self.stop, keeps_cluster));
         let running_case = Box::pin(async {
             if case.plan.creates_nodes() {
-                let name = &case.plan.topology.name;
-                record_starvation_during(self.events, engine.runtime.as_ref(), name, running_case)
-                    .await
+                record_starvation_during(self.events, engine.runtime.as_ref(), running_case).await
             } else {
                 running_case.await
             }

@@ -111,9 +111,9 @@ fn cluster_log_names(
     has_nodes: bool,
     watch: Option<&ClusterWatch>,
 ) -> &'static [&'static str] {
-    if language != KINDER_LANGUAGE && (has_nodes || watch.is_some()) {
+    if language != KINDER_LANGUAGE && has_nodes {
         &["nodes", "cluster-api", "kubeadm.log"]
-    } else if watch.is_some_and(|watch| watch.is_enforced) {
+    } else if watch.is_some_and(|watch| watch.is_enforced || language != KINDER_LANGUAGE) {
         &["kubeadm.log"]
     } else {
         &[]

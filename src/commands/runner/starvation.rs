@@ -11,14 +11,16 @@ use joinder_system::run_queue::RunQueue;
 pub(super) async fn record_starvation_during<T>(
     events: &Bus,
     engine: &dyn ContainerEngine,
-    cluster_name: &str,
     work: impl Future<Output = T>,
 ) -> T {
     let mut throttling = ThrottlingMonitor::start(CpuCgroups::of_machine(), Stamp::now());
     let record = async {
         while let Some(queue) = RunQueue::measure().await {
             let usage = events.read_state(read_node_usage);
-            let container_ids = list_container_ids(engine, cluster_name);
+            let cluster_name =
+                events.read_state(|state| state.current_case.as_ref()?.cluster_name.clone());
+            let container_ids =
+                list_container_ids(engine, cluster_name.as_deref().unwrap_or_default());
             let quota = throttling.measure(Stamp::now(), usage, container_ids).await;
             if queue.shows_starvation() || quota.is_some() {
                 events.publish(Event::MachineStarved {

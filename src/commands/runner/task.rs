@@ -19,7 +19,7 @@ use joinder_system::clock::Stamp;
 use joinder_system::stop::Stop;
 use joinder_system::time_range::TimeRange;
 use joinder_system::wait::extend_by_patience;
-use joinder_tasks::expect::{Assessment, describe_residues};
+use joinder_tasks::expect::{Assessment, RunningVersions, describe_residues};
 use joinder_tasks::fault::{ArmedFaults, FaultManager};
 use joinder_tasks::plan::{Group, Step, Task};
 use joinder_tasks::step::{self, CaseContext, StepError, TaskContext};
@@ -371,12 +371,19 @@ impl<'a> StartedTask<'a> {
     }
 
     fn publish_step_end(&self, context: &CaseContext, step: &StepResult, time: TimeRange) {
+        let (kubernetes, etcd) = context.events.read_state(|state| {
+            let versions = RunningVersions::find(context, &state.cluster);
+            (
+                versions.kubernetes.map(str::to_owned),
+                versions.etcd.map(str::to_owned),
+            )
+        });
         let evidence = Evidence::StepEnded {
             outcome: step.outcome.clone(),
             failed_joins: step.failed_joins,
             failures: step.failures.clone(),
-            kubernetes: context.kubernetes_version().map(str::to_owned),
-            etcd: context.images.etcd.clone(),
+            kubernetes,
+            etcd,
             began: time.start,
             ended: time.end,
         };
@@ -412,6 +419,11 @@ async fn run_with_timeout(
     task_stop: &Stop,
     run_step: impl AsyncFnOnce(&Stop) -> Result<(), StepError>,
 ) -> StepResult {
+    // It gets joinder's signals itself, and decides how long its clean-up takes.
+    if task.is_wrapped_command() {
+        return result_of_returned_step(task, run_step(task_stop).await, task_stop);
+    }
+
     // `--patience` multiplies all timeouts, for slow machines.
     let timeout = extend_by_patience(task.timeout.duration());
     let timed_out = Cell::new(false);

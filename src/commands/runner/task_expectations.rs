@@ -55,6 +55,9 @@ pub(super) async fn collect_evidence_after_step(
     let has_failed = step.failed_unexpectedly && !task.ignore_error;
     // Evidence is needed for the expectations, and to tell what a failure has left in etcd.
     let needs_evidence = !task.expect.is_empty() || has_failed || has_failed_joins(&gathering);
+    if !task.expect.is_empty() {
+        gathering.wait_until_deletion_is_noticed().await;
+    }
     if needs_evidence {
         gather_evidence(task, &gathering, &context.events).await;
         gathering.gather_results_of_joins().await;

@@ -87,7 +87,9 @@ pub(super) async fn list_container_ids(
     };
     containers
         .into_iter()
-        .filter(|container| label::role_in_cluster(&container.labels, cluster_name).is_some())
+        .filter(|container| {
+            label::find_membership(&container.labels).is_some_and(|it| it.cluster == cluster_name)
+        })
         .map(|container| container.id)
         .collect()
 }

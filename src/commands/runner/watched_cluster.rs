@@ -1,4 +1,4 @@
-//! Watches the cluster that a case's commands create, while its tasks run.
+//! Watches the clusters that a case's commands create, while its tasks run.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -7,16 +7,31 @@ use tokio_util::sync::CancellationToken;
 
 use super::starvation::record_starvation_during;
 use joinder_cluster::observe::LoadSettings;
-use joinder_cluster::watched::{ClusterWatcher, publish_watch_failure};
-use joinder_containers::engine::ContainerEngine;
+use joinder_cluster::watched::{ClusterWatcher, WatchSettings, publish_notice};
+use joinder_containers::engine::{ContainerEngine, EngineError};
+use joinder_model::event::{ClusterWatch, WatchNotice};
 use joinder_model::state::Bus;
+use joinder_system::env;
+use joinder_system::process::JobProcesses;
 use joinder_system::stop::Stop;
 use joinder_system::wait::timeout;
-use joinder_tasks::plan::Plan;
+use joinder_tasks::plan::{OFFLINE_VARIABLE, Plan};
 
 /// An engine that hangs must not hold up a job for long.
 const START_TIMEOUT: Duration = Duration::from_secs(10);
-const LEAVE_TIMEOUT: Duration = Duration::from_secs(45);
+const LEAVE_TIMEOUT: Duration = Duration::from_mins(1);
+
+#[derive(Debug, thiserror::Error)]
+enum StartError {
+    #[error("the container engine cannot be reached; `joinder doctor` says why")]
+    NoEngine,
+    #[error("the container engine does not respond")]
+    TimedOut,
+    #[error(transparent)]
+    Engine(#[from] EngineError),
+    #[error("cannot mark the job's processes: {0}")]
+    Mark(#[from] std::io::Error),
+}
 
 pub(super) struct WatchContext<'a> {
     pub(super) plan: &'a Plan,
@@ -27,58 +42,83 @@ pub(super) struct WatchContext<'a> {
     pub(super) stop: &'a Stop,
 }
 
+struct StartedWatch<'a> {
+    watcher: ClusterWatcher<'a>,
+    engine: &'a dyn ContainerEngine,
+    engine_address: String,
+    job_variable: (String, String),
+}
+
 impl WatchContext<'_> {
-    /// Runs the `tasks`, and meanwhile watches the cluster that they create, if the plan names one.
-    pub(super) async fn watch_during<T>(&self, tasks: impl Future<Output = T>) -> T {
-        let Some(watch) = &self.plan.watch else {
-            return tasks.await;
-        };
-        let give_up = |reason: &dyn std::fmt::Display| {
-            let text = format!("cannot watch the cluster {}: {reason}", watch.cluster);
-            publish_watch_failure(self.events, text);
-        };
-        let Some(engine) = self.engine else {
-            give_up(&"the container engine cannot be reached; `joinder doctor` says why");
-            return tasks.await;
-        };
-
-        match timeout(
-            START_TIMEOUT,
-            ClusterWatcher::new(watch, engine, self.events),
-        )
-        .await
-        {
-            // Overload makes timeouts inconclusive, which would change the exit code of a job that is only watched.
-            Ok(Ok(watcher)) if watch.is_enforced => {
-                let work = Box::pin(self.run_with_watcher(watcher, self.load_settings(), tasks));
-                return record_starvation_during(
-                    self.events,
-                    engine.as_ref(),
-                    &watch.cluster,
-                    work,
-                )
-                .await;
-            }
-            Ok(Ok(watcher)) => return Box::pin(self.run_with_watcher(watcher, None, tasks)).await,
-            Ok(Err(error)) => give_up(&error),
-            Err(_elapsed) => give_up(&"the container engine does not respond"),
-        }
-        tasks.await
-    }
-
-    fn load_settings(&self) -> Option<LoadSettings> {
-        let load = self.plan.load;
-        (!load.off).then(|| LoadSettings::new(load, self.run_id))
-    }
-
-    async fn run_with_watcher<T>(
+    /// Calls `run_tasks`, and meanwhile watches the clusters that they create, if the plan says so. Their commands must get the
+    /// variable that `run_tasks` is called with.
+    pub(super) async fn watch_during<T>(
         &self,
-        watcher: ClusterWatcher<'_>,
-        load: Option<LoadSettings>,
+        run_tasks: impl AsyncFnOnce(Option<(String, String)>) -> T,
+    ) -> T {
+        let Some(plan) = &self.plan.watch else {
+            return run_tasks(None).await;
+        };
+        let settings = self.choose_settings(plan);
+        let start = timeout(START_TIMEOUT, self.start_watch(&settings)).await;
+        let watch = match start.unwrap_or(Err(StartError::TimedOut)) {
+            Ok(watch) => watch,
+            Err(error) => {
+                let reason = error.to_string();
+                publish_notice(self.events, WatchNotice::Failed { reason });
+                return run_tasks(None).await;
+            }
+        };
+
+        let engine = watch.engine;
+        let tasks = run_tasks(Some(watch.job_variable.clone()));
+        let work = Box::pin(self.run_with_watch(watch, tasks));
+        // Overload makes timeouts inconclusive, which by default must not change the exit code of a job.
+        if plan.is_enforced {
+            record_starvation_during(self.events, engine, work).await
+        } else {
+            work.await
+        }
+    }
+
+    fn choose_settings<'p>(&self, plan: &'p ClusterWatch) -> WatchSettings<'p> {
+        let has_clients = plan.is_enforced && !self.plan.load.off;
+        // `--offline` and `--online` reach the commands by this variable.
+        let mut variables = self.plan.env.iter();
+        let flag = variables.rfind(|(name, _value)| name == OFFLINE_VARIABLE);
+        let is_offline = flag.map_or(env::is_enabled(OFFLINE_VARIABLE), |(_name, value)| {
+            value == "1"
+        });
+
+        WatchSettings {
+            plan,
+            load: has_clients.then(|| LoadSettings::new(self.plan.load, self.run_id)),
+            log_queries: self.plan.log_queries(),
+            is_offline: is_offline || self.plan.cluster.is_offline(),
+        }
+    }
+
+    async fn start_watch<'w>(
+        &'w self,
+        settings: &'w WatchSettings<'w>,
+    ) -> Result<StartedWatch<'w>, StartError> {
+        let engine = self.engine.ok_or(StartError::NoEngine)?;
+        let processes = JobProcesses::new()?;
+        Ok(StartedWatch {
+            engine: engine.as_ref(),
+            engine_address: engine.info().await?.address,
+            job_variable: processes.variable(),
+            watcher: ClusterWatcher::new(settings, processes, engine, self.events).await?,
+        })
+    }
+
+    async fn run_with_watch<T>(
+        &self,
+        started: StartedWatch<'_>,
         tasks: impl Future<Output = T>,
     ) -> T {
         let end = CancellationToken::new();
-        let watch = watcher.watch_until(&end, load, self.stop);
+        let watch = (started.watcher).watch_until(&end, &started.engine_address, self.stop);
         tokio::pin!(watch, tasks);
 
         let result = tokio::select! {

@@ -25,6 +25,8 @@ pub use joinder_system::process::Pipe;
 pub struct EngineInfo {
     /// Name and version, `Docker 20.10.24`.
     pub name: String,
+    /// Where it is reached, `unix:///var/run/docker.sock`.
+    pub address: String,
     /// The version in use, `1.41`.
     pub api_version: String,
     /// `1` or `2`.
@@ -140,6 +142,8 @@ pub struct Container {
     pub started_at: Option<String>,
     /// Address in the first network that has one.
     pub address: Option<Ipv4Addr>,
+    /// The same for IPv6. Only a running container has one.
+    pub ipv6_address: Option<Ipv6Addr>,
     /// Host ports by container port.
     pub ports: BTreeMap<u16, u16>,
 }

@@ -179,6 +179,7 @@ impl ContainerEngine for DockerEngine {
             .map_err(with_action(action, &self.address))?;
 
         Ok(EngineInfo {
+            address: self.address.clone(),
             name: response::product_and_version(&version),
             api_version: self.api.client_version().to_string(),
             cgroup_version: response::text_or_empty(info.cgroup_version.as_ref()),
@@ -193,7 +194,8 @@ impl ContainerEngine for DockerEngine {
             filters: request::label_filters(labels),
             ..Default::default()
         };
-        let summaries = self.api.list_containers(Some(options)).await?;
+        let summaries = (self.api.list_containers(Some(options)).await)
+            .or_else(response::accept_unknown_states)?;
         Ok(summaries.into_iter().map(Container::from).collect())
     }
 

@@ -282,6 +282,7 @@ impl FakeEngine {
 impl ContainerEngine for FakeEngine {
     async fn info(&self) -> Result<EngineInfo> {
         let info = EngineInfo {
+            address: "unix:///fake.sock".into(),
             name: "Fake 1.0".into(),
             api_version: "1.41".into(),
             cgroup_version: "1".into(),
@@ -607,6 +608,10 @@ struct FakeContainer {
 impl FakeContainer {
     fn new(spec: ContainerSpec, files: Files) -> Self {
         let info = Container {
+            ipv6_address: spec
+                .network
+                .as_ref()
+                .and_then(|network| network.ipv6_address),
             id: String::new(),
             name: spec.name,
             labels: spec.labels,

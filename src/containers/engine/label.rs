@@ -19,6 +19,8 @@ pub const INDEX: &str = "io.joinder.index";
 pub const CREATED: &str = "io.joinder.created-at";
 /// The process that created it, see [`Owner`]. Missing if it is meant to outlive that process (`create cluster`).
 pub const OWNER: &str = "io.joinder.owner";
+/// The process that has made a cluster for others to use, see [`Owner`]. If it is part of a watched job, so is the cluster.
+pub const CREATOR: &str = "io.joinder.creator";
 /// The machine of that process, see [`machine_fingerprint`]. Missing if it has none, and on objects of joinder 0.2.0.
 pub const MACHINE: &str = "io.joinder.machine";
 /// The file on the host with the cluster's kubeconfig, which is removed with the cluster.
@@ -54,6 +56,8 @@ pub enum Lifetime {
     Process,
     /// Exists until it is deleted by name.
     UntilDeleted,
+    /// The same for the cluster of a run with `--retain`, which judges it itself.
+    Retained,
 }
 
 pub fn from_pairs<const N: usize>(pairs: [(&str, &str); N]) -> Labels {
@@ -70,11 +74,17 @@ pub fn for_cluster(run: &str, cluster: &str, lifetime: Lifetime) -> Labels {
     let now = Stamp::now().wall.to_string();
     let mut labels = from_pairs([(RUN, run), (CLUSTER, cluster), (CREATED, &now)]);
 
-    if lifetime == Lifetime::Process {
-        labels.insert(OWNER.to_owned(), Owner::current().to_string());
-        if let Some(fingerprint) = machine_fingerprint() {
-            labels.insert(MACHINE.to_owned(), fingerprint);
+    match lifetime {
+        Lifetime::Process => {
+            labels.insert(OWNER.to_owned(), Owner::current().to_string());
+            if let Some(fingerprint) = machine_fingerprint() {
+                labels.insert(MACHINE.to_owned(), fingerprint);
+            }
         }
+        Lifetime::UntilDeleted => {
+            labels.insert(CREATOR.to_owned(), Owner::current().to_string());
+        }
+        Lifetime::Retained => {}
     }
     labels
 }
@@ -101,13 +111,21 @@ pub fn has_kind_labels(labels: &Labels) -> bool {
         .any(|(cluster_key, _)| labels.contains_key(*cluster_key))
 }
 
-/// The role of a container that joinder, kind or kinder has created for the cluster of this name.
-pub fn role_in_cluster<'a>(labels: &'a Labels, cluster: &str) -> Option<&'a str> {
-    let (_, role_key) = [(CLUSTER, ROLE)]
-        .into_iter()
-        .chain(KIND_KEYS)
-        .find(|(cluster_key, _)| labels.get(*cluster_key).is_some_and(|name| name == cluster))?;
-    labels.get(role_key).map(String::as_str)
+/// Where a container of joinder, kind or kinder belongs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Membership<'a> {
+    pub cluster: &'a str,
+    pub role: &'a str,
+}
+
+pub fn find_membership(labels: &Labels) -> Option<Membership<'_>> {
+    let mut keys = [(CLUSTER, ROLE)].into_iter().chain(KIND_KEYS);
+    keys.find_map(|(cluster_key, role_key)| {
+        Some(Membership {
+            cluster: labels.get(cluster_key)?,
+            role: labels.get(role_key)?,
+        })
+    })
 }
 
 /// Returns when the object with these labels was created, or `None` if that label is missing or invalid.

@@ -46,7 +46,7 @@ pub use case_plan::{TaskLines, TaskPlan, TaskRole, UsedImage};
 pub use check_id::{CheckId, ExpectationKey};
 pub use client_call::{CallKind, CallOutcome, ClientCall, FINAL_READER_NAME, FinalRead};
 pub use cluster_facts::ClusterFacts;
-pub use cluster_watch::{ClusterWatch, ENFORCE_FLAG, WatchNotice};
+pub use cluster_watch::{ClusterWatch, ENFORCE_FLAG, JobKind, LogChange, WatchNotice};
 pub use config_adaptation::{ConfigAdaptation, MissingFile};
 pub use evidence::Evidence;
 pub use evidence::NodeReadiness;

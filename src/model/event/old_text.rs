@@ -37,6 +37,8 @@ struct StoredJudgement {
     shows_known_bug: bool,
     #[serde(default)]
     shows_intended_harm: bool,
+    #[serde(default)]
+    lacks_evidence: bool,
     unenforced: Option<Verdict>,
 }
 
@@ -56,6 +58,7 @@ impl<'de> Deserialize<'de> for Judgement {
             declaration: stored.declaration,
             shows_known_bug: stored.shows_known_bug,
             shows_intended_harm: stored.shows_intended_harm,
+            lacks_evidence: stored.lacks_evidence,
             unenforced: stored.unenforced,
         };
         if is_old {

@@ -123,7 +123,10 @@ pub struct Judgement {
     /// Whether it has passed only because the harm in `actual` was intended.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub shows_intended_harm: bool,
-    /// In a cluster that is only watched, `verdict` is "not applicable", so that it counts nowhere. This is what it would be otherwise.
+    /// Whether it is "not applicable" in place of "inconclusive", because missing evidence must not change a job's exit code.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub lacks_evidence: bool,
+    /// Only in records before joinder 0.8: what was found in a watched cluster, in which `verdict` was always "not applicable".
     #[serde(skip_serializing_if = "Option::is_none")]
     pub unenforced: Option<Verdict>,
 }
@@ -155,25 +158,16 @@ impl Judgement {
             declaration: None,
             shows_known_bug: false,
             shows_intended_harm: false,
+            lacks_evidence: false,
             unenforced: None,
-        }
-    }
-
-    /// The same finding, which does not count.
-    #[must_use]
-    pub fn into_unenforced(self) -> Self {
-        if self.verdict == Verdict::NotApplicable {
-            return self;
-        }
-        Self {
-            verdict: Verdict::NotApplicable,
-            unenforced: Some(self.verdict),
-            ..self
         }
     }
 
     /// What was found, whether that counts or not.
     pub fn finding(&self) -> Verdict {
+        if self.lacks_evidence {
+            return Verdict::Inconclusive;
+        }
         self.unenforced.unwrap_or(self.verdict)
     }
 

@@ -1,7 +1,7 @@
 //! Writes the record: every event as one JSON object per line.
 
 use std::fs::{self, File};
-use std::io::{self, BufWriter, Write};
+use std::io::{self, BufWriter, Seek, Write};
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
@@ -30,7 +30,12 @@ impl RecordWriter {
     pub fn create(dir: &Path) -> io::Result<Self> {
         let path = dir.join(EVENTS_FILE);
         check_replaceable(&path)?;
-        let file = File::create(&path)?;
+        let file = File::options()
+            .read(true)
+            .write(true)
+            .create(true)
+            .truncate(true)
+            .open(&path)?;
         // Only for `is_writing_in`, so a file system without locks is no error.
         let _ = file.try_lock();
         Ok(Self {
@@ -56,6 +61,17 @@ impl RecordWriter {
         serde_json::to_writer(&mut self.file, entry)?;
         self.file.write_all(b"\n")?;
         self.file.flush()
+    }
+
+    /// Writes the record again if its file was removed, since the open file still has all events. Its folder must exist.
+    pub fn restore_if_removed(&mut self) -> io::Result<()> {
+        if !self.path.exists() {
+            let mut restored = File::create_new(&self.path)?;
+            self.file.rewind()?;
+            io::copy(self.file.get_mut(), &mut restored)?;
+            self.file = BufWriter::new(restored);
+        }
+        Ok(())
     }
 
     /// Flushes the record. Fails if its file was removed or replaced during the run, since the events are then lost.

@@ -29,6 +29,7 @@ impl ClusterState {
             self.client_history.reads.restart(self.now);
         }
 
+        self.track_watched_cluster(&entry.event);
         self.apply_cluster_event(entry);
         self.apply_node_event(entry);
         self.apply_kubeadm_event(entry);
@@ -213,7 +214,7 @@ impl ClusterState {
                 });
             }
             Event::Watched {
-                notice: WatchNotice::UnrecordedKubeadm { node, argv },
+                notice: WatchNotice::UnrecordedKubeadm { node, argv, .. },
             } => self.record_unrecorded_kubeadm(node, &KubeadmArgs::parse(argv)),
             Event::EtcdCallProxied { node, call } | Event::ApiCallProxied { node, call } => {
                 self.record_proxied_call(entry.seq, node, call);

@@ -413,14 +413,21 @@ impl Case {
         self.evidence = EvidenceLog::default();
     }
 
+    pub fn wraps_command(&self) -> bool {
+        self.watch.iter().any(|watch| watch.plan.wraps_command())
+    }
+
     fn record_watch_notice(&mut self, notice: &WatchNotice, time: Stamp) {
         let Some(watch) = &mut self.watch else {
             return;
         };
         watch.apply(notice, time);
 
-        if let WatchNotice::Attached { image, kubernetes } = notice {
-            self.cluster_name = Some(watch.plan.cluster.clone());
+        if let WatchNotice::Attached {
+            image, kubernetes, ..
+        } = notice
+        {
+            self.cluster_name = watch.clusters.last().map(|last| last.cluster.clone());
             self.image.clone_from(image);
             self.kubernetes.clone_from(kubernetes);
         }

@@ -14,7 +14,7 @@ use super::split::{Split, SplitEvidence};
 use super::watcher_positions::WatcherPositions;
 use super::{
     ClientHistory, ClientStats, FaultLog, Intents, ListPeriod, MemberHistory, NodeState,
-    Observation, OperationRecord, StableValue,
+    Observation, OperationRecord, StableValue, WatchedClusterState,
 };
 use crate::event::{
     Collected, EtcdSample, Inspection, Member, MemberId, MemberMilestone, MemberStatus, Operation,
@@ -122,8 +122,8 @@ pub struct ClusterState {
     /// Injected faults, and kubeadm's calls to etcd if a proxy recorded them.
     pub faults: FaultLog,
     pub intents: Intents,
-    /// Whether commands create the cluster.
-    pub(super) is_watched: bool,
+    /// `None` unless commands have created the cluster.
+    pub watched: Option<WatchedClusterState>,
     /// When a member last began or ceased to respond, was reset, or was slowed down or released on purpose.
     pub(super) last_change_of_members: Option<Stamp>,
     /// By id.

@@ -44,8 +44,8 @@ impl ClusterState {
 
             Event::KubeadmStarted { node, pid, argv } => {
                 // In joinder's own clusters, a kubeadm that a command starts is what is tested.
-                let is_intended = pid.is_none() || self.is_watched;
-                self.track_kubeadm_start(node, &KubeadmArgs::parse(argv), is_intended);
+                let is_intended = pid.is_none() || self.watched.is_some();
+                self.track_kubeadm_start(node, &KubeadmArgs::parse(argv), is_intended, self.now);
             }
             Event::KubeadmFinished { node, pid, .. } => {
                 let run = self.node_mut(node).kubeadm_run_mut(*pid);
@@ -141,17 +141,27 @@ impl ClusterState {
 
     fn track_watch_notice(&mut self, notice: &WatchNotice) {
         match notice {
-            WatchNotice::Attached { .. } => self.is_watched = true,
-            WatchNotice::UnrecordedKubeadm { node, argv } => {
-                self.track_kubeadm_start(node, &KubeadmArgs::parse(argv), true);
-                // Its end is never seen.
+            WatchNotice::UnrecordedKubeadm { node, argv, began } => {
+                let start = began.unwrap_or(self.now);
+                self.track_kubeadm_start(node, &KubeadmArgs::parse(argv), true, start);
+                if began.is_none() {
+                    self.end_intents(&IntentSource::Upgrade, Some(node));
+                }
+            }
+            WatchNotice::UnrecordedKubeadmEnded { node, .. } => {
                 self.end_intents(&IntentSource::Upgrade, Some(node));
             }
             _ => {}
         }
     }
 
-    fn track_kubeadm_start(&mut self, node: &str, args: &KubeadmArgs<'_>, is_intended: bool) {
+    fn track_kubeadm_start(
+        &mut self,
+        node: &str,
+        args: &KubeadmArgs<'_>,
+        is_intended: bool,
+        start: Stamp,
+    ) {
         if args.setup().is_some() {
             // An installer's upgrade may run single phases of `init`.
             if args.single_phase().is_none() {
@@ -162,10 +172,15 @@ impl ClusterState {
             self.intents.recover(self.now, is_reset_of_node);
         } else if is_intended && (args.is_reset() || args.deletes_etcd_data()) {
             // The member is meant to leave, so the others are meant to keep their quorum.
-            self.intend_by_kubeadm(&IntentSource::Reset, node, &[Harm::ApiOutage, Harm::Crash]);
+            self.intend_by_kubeadm(
+                &IntentSource::Reset,
+                node,
+                &[Harm::ApiOutage, Harm::Crash],
+                start,
+            );
             self.give_up_cluster_if_all_are_reset();
         } else if is_intended && args.changes_cluster() && args.upgrade_subcommand().is_some() {
-            self.intend_by_kubeadm(&IntentSource::Upgrade, node, &[Harm::Kill]);
+            self.intend_by_kubeadm(&IntentSource::Upgrade, node, &[Harm::Kill], start);
         }
     }
 
@@ -180,10 +195,16 @@ impl ClusterState {
     }
 
     /// The commands that create a cluster own its nodes, so they may also take one down.
-    fn intend_by_kubeadm(&mut self, source: &IntentSource, node: &str, harm: &[Harm]) {
+    fn intend_by_kubeadm(
+        &mut self,
+        source: &IntentSource,
+        node: &str,
+        harm: &[Harm],
+        start: Stamp,
+    ) {
         let mut harm = harm.to_vec();
-        harm.extend(self.is_watched.then_some(Harm::Outage));
-        self.begin_intents(source, &[node.to_owned()], &harm, self.now);
+        harm.extend(self.watched.is_some().then_some(Harm::Outage));
+        self.begin_intents(source, &[node.to_owned()], &harm, start);
     }
 
     /// A reset that was not recorded, or that has given up the whole cluster, is over for a node when its etcd is gone.

@@ -44,6 +44,7 @@ mod task;
 mod tests;
 mod time_series;
 mod watch_record;
+mod watched_cluster;
 mod watcher_positions;
 
 pub use api_server_history::{ListOutcome, ListPeriod};
@@ -75,4 +76,5 @@ pub use run::{Note, RunEnd};
 pub use split::{Split, SplitKind};
 pub use starvation::{STARVATION_CHECK, Starvation};
 pub use task::{TaskRecord, TaskState};
-pub use watch_record::WatchRecord;
+pub use watch_record::{Attachment, WatchRecord};
+pub use watched_cluster::{FollowedLog, WatchedClusterState};

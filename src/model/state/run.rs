@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::{Case, CaseStatus, ClusterState};
+use super::{Case, CaseStatus, ClusterState, WatchedClusterState};
 use crate::event::{Event, EventRecord, WatchNotice};
 use joinder_system::clock::Stamp;
 
@@ -113,7 +113,7 @@ impl RunState {
             Event::NodeUp { .. } if self.is_cluster_removed => self.begin_another_cluster(),
             Event::Watched {
                 notice: WatchNotice::Attached { .. },
-            } if !self.cluster.nodes.is_empty() => self.begin_another_cluster(),
+            } if !self.cluster.nodes.is_empty() => self.begin_another_watched_cluster(),
             Event::Cleaned { .. } => self.is_cluster_removed = true,
             Event::CaseFinished { .. } => self.close_case(entry.time),
             Event::RunFinished {
@@ -215,5 +215,17 @@ impl RunState {
         let previous = std::mem::replace(&mut self.cluster, next);
         self.earlier_clusters.push(previous);
         self.is_cluster_removed = false;
+    }
+
+    /// Each cluster of a job is judged by itself, so no total carries over.
+    fn begin_another_watched_cluster(&mut self) {
+        let next = ClusterState {
+            time_origin: self.time_origin,
+            timeout_factor: self.cluster.timeout_factor,
+            watched: Some(WatchedClusterState::after(&self.cluster)),
+            ..ClusterState::default()
+        };
+        let previous = std::mem::replace(&mut self.cluster, next);
+        self.earlier_clusters.push(previous);
     }
 }

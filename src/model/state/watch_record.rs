@@ -1,4 +1,4 @@
-//! What joinder has seen of a cluster that commands create, and what it has missed.
+//! What joinder has seen of the clusters that commands create, and what it has missed.
 
 use crate::event::upstream::kubeadm_args::KubeadmArgs;
 use crate::event::{ClusterWatch, WatchNotice};
@@ -7,41 +7,61 @@ use joinder_system::clock::Stamp;
 #[derive(Clone, Debug)]
 pub struct WatchRecord {
     pub plan: ClusterWatch,
-    /// When joinder attached to the first node.
-    pub since: Option<Stamp>,
-    /// Empty if it is unknown.
+    /// In the order in which they were watched.
+    pub clusters: Vec<Attachment>,
+    /// The clusters that were not watched, because another one was.
+    pub overlapping_clusters: Vec<String>,
+    /// Of the last cluster. Empty if it is unknown.
     pub kubernetes: String,
     pub has_external_etcd: bool,
     /// The nodes that a kubeadm has changed without being recorded, each once.
     pub nodes_with_unrecorded_kubeadm: Vec<String>,
-    /// The first of them on which that may have been a join.
+    /// The first node of the last cluster on which that may have been a join.
     pub node_with_unrecorded_join: Option<String>,
-    /// Why the first part of the cluster that is not watched is missing.
+    /// Why the first part of a cluster that is not watched is missing.
     pub failure: Option<String>,
+    /// That of the wrapped command, once it has ended.
+    pub exit_code: Option<u8>,
+}
+
+#[derive(Clone, Debug)]
+pub struct Attachment {
+    pub cluster: String,
+    /// When joinder attached to its first node.
+    pub time: Stamp,
 }
 
 impl WatchRecord {
     pub fn new(plan: ClusterWatch) -> Self {
         Self {
             plan,
-            since: None,
+            clusters: Vec::new(),
+            overlapping_clusters: Vec::new(),
             kubernetes: String::new(),
             has_external_etcd: false,
             nodes_with_unrecorded_kubeadm: Vec::new(),
             node_with_unrecorded_join: None,
             failure: None,
+            exit_code: None,
         }
     }
 
     pub fn apply(&mut self, notice: &WatchNotice, time: Stamp) {
         match notice {
-            WatchNotice::Attached { kubernetes, .. } => {
-                self.since.get_or_insert(time);
+            WatchNotice::Attached {
+                cluster,
+                kubernetes,
+                ..
+            } => {
+                let cluster = self.plan.cluster.as_ref().unwrap_or(cluster).clone();
+                self.clusters.push(Attachment { cluster, time });
                 self.kubernetes.clone_from(kubernetes);
                 self.has_external_etcd = false;
+                self.node_with_unrecorded_join = None;
             }
+            WatchNotice::Overlapping { cluster } => self.overlapping_clusters.push(cluster.clone()),
             WatchNotice::ExternalEtcd => self.has_external_etcd = true,
-            WatchNotice::UnrecordedKubeadm { node, argv } => {
+            WatchNotice::UnrecordedKubeadm { node, argv, .. } => {
                 if !self.nodes_with_unrecorded_kubeadm.contains(node) {
                     self.nodes_with_unrecorded_kubeadm.push(node.clone());
                 }
@@ -49,23 +69,21 @@ impl WatchRecord {
                     self.node_with_unrecorded_join.get_or_insert(node.clone());
                 }
             }
+            WatchNotice::CommandEnded { exit_code } => self.exit_code = Some(*exit_code),
             WatchNotice::Failed { reason } => {
                 self.failure.get_or_insert(reason.clone());
             }
-            WatchNotice::WritesReadBack { .. } => {}
+            WatchNotice::Ipv6Address { .. }
+            | WatchNotice::UnrecordedKubeadmEnded { .. }
+            | WatchNotice::Log { .. }
+            | WatchNotice::WritesReadBack { .. } => {}
         }
     }
 
-    /// Why joinder has not seen all nodes of the cluster.
+    /// Why joinder has not seen all nodes of a cluster.
     pub fn describe_missing_nodes(&self) -> Option<String> {
-        let has_found_none = self.since.is_none();
-        self.failure.clone().or_else(|| {
-            has_found_none.then(|| {
-                format!(
-                    "no new node of a cluster named {:?} has appeared; if it has another name, pass that with --name",
-                    self.plan.cluster
-                )
-            })
-        })
+        let has_found_none = self.clusters.is_empty();
+        let without_reason = || has_found_none.then(|| "no new cluster has appeared".to_owned());
+        self.failure.clone().or_else(without_reason)
     }
 }

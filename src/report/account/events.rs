@@ -265,7 +265,10 @@ impl<'a> EventSelector<'a> {
             return false;
         };
         let mut commands = self.case.history.commands.iter();
-        watch.since.is_some_and(|since| run_time.start < since)
+        watch
+            .clusters
+            .first()
+            .is_some_and(|first| run_time.start < first.time)
             || commands.any(|command| {
                 command.args().setup().is_some() && was_running_at(task, command.began)
             })

@@ -25,6 +25,10 @@ pub(crate) fn start_group(case: &Case) -> String {
 /// The commands that close a case's foldable group in the job log, followed by an annotation for
 /// each problem. Those come after the group, so that they are not folded away.
 pub(crate) fn end_group(case: &Case) -> String {
+    format!("::endgroup::\n{}", annotate_problems(case))
+}
+
+pub(crate) fn annotate_problems(case: &Case) -> String {
     let mut problems = collect_problems(case);
     if !case.leftovers.is_empty() {
         problems.push(Problem {
@@ -35,7 +39,7 @@ pub(crate) fn end_group(case: &Case) -> String {
         });
     }
 
-    let mut text = "::endgroup::\n".to_owned();
+    let mut text = String::new();
     for problem in problems {
         text += &problem.to_annotation(case);
     }

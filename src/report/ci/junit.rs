@@ -91,7 +91,7 @@ pub(crate) fn render_run_without_case(exit_code: u8, duration: Duration) -> io::
 }
 
 /// The test suite as kinder writes it, for a workflow in its language: one testcase for each task. Invariants follow if they
-/// are enforced.
+/// are violated or enforced.
 fn kinder_suite(case: &Case, now: Stamp) -> TestSuite<'_> {
     // Many JUnit readers merge testcases of the same class and name, so several cases need
     // different classes.
@@ -105,14 +105,12 @@ fn kinder_suite(case: &Case, now: Stamp) -> TestSuite<'_> {
         .iter()
         .map(|task| task_testcase(task, now, kinder_format::task_result(task)))
         .collect();
-    if case
-        .watch
-        .as_ref()
-        .is_some_and(|watch| watch.plan.is_enforced)
-    {
-        let messages = FailureMessages::new(case);
-        let invariants = case.invariants.iter();
-        testcases.extend(invariants.map(|verdict| invariant_testcase(verdict, &messages)));
+    let is_enforced = case.watch.iter().any(|watch| watch.plan.is_enforced);
+    let messages = FailureMessages::new(case);
+    for check in &case.invariants {
+        if is_enforced || check.judgement.verdict == Verdict::Fail {
+            testcases.push(invariant_testcase(check, &messages));
+        }
     }
 
     TestSuite {
@@ -195,7 +193,7 @@ fn collect_testcases(case: &Case, now: Stamp) -> Vec<Testcase> {
     testcases
 }
 
-/// Damage only has a verdict if it is found, and a cluster that is only watched must add no testcase.
+/// In an old record, damage that was only a warning has no testcase.
 fn is_unenforced_damage(check: &ExplainedVerdict) -> bool {
     let judgement = &check.judgement;
     let is_damage = judgement
@@ -370,6 +368,9 @@ fn verdict_result(
         Verdict::Pass => TestResult::Passed,
         Verdict::NotApplicable if judgement.unenforced.is_some() => {
             TestResult::Skipped(format!("not enforced: {}", judgement.actual))
+        }
+        Verdict::NotApplicable if judgement.lacks_evidence => {
+            TestResult::Skipped(format!("not judged: {}", judgement.actual))
         }
         Verdict::NotApplicable => {
             TestResult::Skipped(format!("not applicable: {}", judgement.actual))

@@ -147,7 +147,7 @@ fn cluster_change_line(event: &Event) -> Option<StyledLine> {
             )))
         }
         Event::Watched {
-            notice: WatchNotice::UnrecordedKubeadm { node, argv },
+            notice: WatchNotice::UnrecordedKubeadm { node, argv, .. },
         } if !argv.is_empty() => {
             let text = format!("  {node}, not recorded: {}", argv.join(" "));
             Some(StyledLine::faint(truncate_to_width(

@@ -109,6 +109,8 @@ pub(crate) fn render_notice(text: &str, now: Stamp, run: &RunState, mode: Output
 
 fn ci_case_end(case: &Case, time: Stamp, reader: LogReader) -> String {
     match reader {
+        LogReader::GitHub if case.wraps_command() => github::annotate_problems(case),
+        LogReader::GitLab if case.wraps_command() => String::new(),
         LogReader::Person => String::new(),
         LogReader::GitHub => github::end_group(case),
         LogReader::GitLab => Section::Case.end(case, time),
@@ -118,6 +120,10 @@ fn ci_case_end(case: &Case, time: Stamp, reader: LogReader) -> String {
 /// The command that a CI system gets before an event's line, such as the start of a foldable
 /// section; `None` for most events.
 fn ci_command(entry: &EventRecord, run: &RunState, reader: LogReader) -> Option<String> {
+    // The output of a wrapped command has its own sections, and must not be folded away.
+    if run.current_case.as_ref().is_some_and(Case::wraps_command) {
+        return None;
+    }
     match reader {
         LogReader::Person => None,
         LogReader::GitHub => github_command(&entry.event, run),

@@ -18,7 +18,7 @@ use crate::mirror_pod_wait::{MIRROR_POD_REASON, describe_mirror_pod_waits};
 use crate::node_times::NodeTimes;
 use crate::overload::describe_overload;
 use crate::tolerated_failure::{ToleratedFailure, has_failed_as_expected, has_tolerated_failure};
-use crate::watch_summary::describe_watch;
+use crate::watch_summary::{describe_etcd_memory, describe_watch, is_watch_incomplete};
 use joinder_diagnosis::Row;
 use joinder_model::event::{CheckId, Outcome, Verdict};
 use joinder_model::ledger::statistics;
@@ -183,14 +183,14 @@ impl Summary<'_> {
 
         // There is one finished case, or none if the run was cut short.
         for case in &self.run.finished_cases {
-            let table = NodeTimes::new(&self.run.cluster, case).to_cells();
-            if table.is_empty() {
-                continue;
+            let earlier_clusters = self.run.earlier_clusters.iter();
+            let of_job = earlier_clusters.filter(|cluster| cluster.watched.is_some());
+            for cluster in of_job.chain([&self.run.cluster]) {
+                for line in align_table(&NodeTimes::new(cluster, case).to_cells()) {
+                    self.lines.push(StyledLine::plain(line));
+                }
+                self.end_paragraph();
             }
-            for line in align_table(&table) {
-                self.lines.push(StyledLine::plain(line));
-            }
-            self.end_paragraph();
         }
     }
 
@@ -228,7 +228,9 @@ impl Summary<'_> {
     /// Adds what has failed in a case, below its name. Unless the view is verbose, a case without any failure gets no line.
     fn add_case_briefly(&mut self, case: &Case) {
         let has_passed = case.status() == CaseStatus::Passed;
+        let has_gaps = is_watch_incomplete(case);
         let has_warning = case.tasks.iter().any(has_tolerated_failure)
+            || has_gaps
             || case
                 .unenforced_invariants_with(Verdict::Fail)
                 .next()
@@ -238,6 +240,9 @@ impl Summary<'_> {
         }
 
         self.lines.push(case_end_line(case));
+        if has_gaps {
+            self.add_line(Tone::Warning, "watched", &describe_watch(case).join("\n"));
+        }
         if self.is_verbose {
             self.add_checks_without_problem(case);
         }
@@ -252,16 +257,17 @@ impl Summary<'_> {
     fn add_case_in_full(&mut self, case: &Case) {
         let watch = describe_watch(case);
         if !watch.is_empty() {
-            let is_complete = case
-                .watch
-                .iter()
-                .all(|watch| watch.describe_missing_nodes().is_none());
-            let tone = if is_complete {
-                Tone::Plain
-            } else {
+            let tone = if is_watch_incomplete(case) {
                 Tone::Warning
+            } else {
+                Tone::Plain
             };
             self.add_line(tone, "watched", &watch.join("\n"));
+        }
+        for cluster in self.run.clusters() {
+            if let Some(memory) = describe_etcd_memory(cluster, case) {
+                self.add_line(Tone::Plain, "memory", &memory);
+            }
         }
         self.add_write_gaps(&self.run.cluster);
         // In a broken cluster, calls fail for reasons that only distract.

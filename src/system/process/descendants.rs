@@ -5,6 +5,7 @@
 
 use std::fs;
 
+use super::job_processes::list_pids;
 use crate::proc_files;
 
 /// Marks everything that a program starts, even if it changes its group, session or parent.
@@ -24,15 +25,7 @@ pub(super) struct Descendants {
 impl Descendants {
     /// The PIDs of all running processes that the program has started, without the program itself and without zombies.
     pub(super) fn find(&self) -> Vec<i32> {
-        let Ok(entries) = fs::read_dir("/proc") else {
-            return Vec::new();
-        };
-
-        entries
-            .flatten()
-            .filter_map(|entry| entry.file_name().to_str()?.parse().ok())
-            .filter(|pid| self.includes(*pid))
-            .collect()
+        list_pids().filter(|pid| self.includes(*pid)).collect()
     }
 
     /// The PIDs of the running descendants that have left the program's process group.

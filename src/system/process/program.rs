@@ -64,7 +64,7 @@ pub struct ProcessResult {
 }
 
 impl ProcessResult {
-    pub(super) fn without_leftovers(exit: ProcessExit) -> Self {
+    pub fn without_leftovers(exit: ProcessExit) -> Self {
         Self {
             exit,
             leaked: Vec::new(),

@@ -185,14 +185,14 @@ fn build_command(program: &Program, mark: Option<&str>) -> Result<Command, Spawn
 }
 
 /// Gives a program one pipe for both of its streams; returns the read end.
-fn merge_output_streams(command: &mut Command) -> io::Result<ChildStdout> {
+pub(super) fn merge_output_streams(command: &mut Command) -> io::Result<ChildStdout> {
     let (reader, writer) = io::pipe()?;
     command.stdout(writer.try_clone()?).stderr(writer);
     ChildStdout::from_std(std::process::ChildStdout::from(OwnedFd::from(reader)))
 }
 
 /// Tells from the result of waiting for a process whether it has exited with a code or was killed by a signal.
-fn classify_exit(status: io::Result<ExitStatus>) -> ProcessExit {
+pub(super) fn classify_exit(status: io::Result<ExitStatus>) -> ProcessExit {
     match status {
         Ok(status) => match status.code() {
             Some(code) => ProcessExit::Exited(code),

@@ -52,6 +52,11 @@ impl Expectation for CallCounts {
     /// Reports mistakes in a workflow's `calls` before the run: the task must record kubeadm's
     /// calls to etcd, and the list must have valid entries.
     fn check(&self, context: &mut CheckContext<'_, '_>) {
+        if context.refuse_watched_cluster(
+            "kubeadm's calls only go through joinder's proxy in its own nodes",
+        ) {
+            return;
+        }
         if !are_any_calls_recorded(context) {
             context.report_with_help(
                 "no calls are recorded in this task",

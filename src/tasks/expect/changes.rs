@@ -104,6 +104,11 @@ impl Changes {
 #[async_trait(?Send)]
 impl Expectation for Changes {
     fn check(&self, context: &mut CheckContext<'_, '_>) {
+        if context.refuse_watched_cluster(
+            "joinder would have to inspect its nodes before and after the command",
+        ) {
+            return;
+        }
         if context.topology.is_etcd_only() {
             return context.report("kubeadm writes nothing, because this cluster has only etcd");
         }

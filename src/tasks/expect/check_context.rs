@@ -5,6 +5,7 @@ use crate::fault::Fault;
 use crate::step::Join;
 use joinder_cluster::node::Role;
 use joinder_cluster::{EmptySelection, Topology, check_selector};
+use joinder_model::event::{ClusterWatch, ENFORCE_FLAG};
 use joinder_model::workflow::{
     Bounds, Comparable, Findings, KeyPath, Load, Selector, SelectorTerm,
 };
@@ -33,9 +34,11 @@ pub struct CheckContext<'a, 'f> {
     /// Faults from earlier tasks that are still active.
     pub(crate) earlier_faults: &'a [Fault],
     pub(crate) topology: &'a Topology,
-    /// Whether Cluster API adds nodes that `topology` lacks.
+    /// Whether Cluster API or a command adds nodes that `topology` lacks.
     pub(crate) has_unplanned_nodes: bool,
     pub(crate) load: &'a Load,
+    /// Set if commands create the cluster, about which `topology` then says nothing.
+    pub(crate) watch: Option<&'a ClusterWatch>,
     pub(crate) path: KeyPath,
     pub(crate) findings: &'a mut Findings<'f>,
 }
@@ -102,8 +105,30 @@ impl<'f> CheckContext<'_, 'f> {
         }
     }
 
-    /// Reports a mistake if joinder's test clients are turned off.
+    /// Reports a mistake, and returns true, if commands create the cluster. `reason` says what joinder would have to do.
+    pub(super) fn refuse_watched_cluster(&mut self, reason: &str) -> bool {
+        if self.watch.is_some() {
+            self.report_with_help(
+                format!("this cannot be judged in a cluster that a command creates: {reason}"),
+                "remove it, or let joinder create the nodes with `init` or `install`",
+            );
+        }
+        self.watch.is_some()
+    }
+
+    /// Reports a mistake if commands create the cluster, and joinder may only read from it. `action` is what it would have to do.
+    pub(super) fn require_enforcement(&mut self, action: &str) {
+        if self.watch.is_some_and(|watch| !watch.is_enforced) {
+            self.report_with_help(
+                format!("for this, joinder has to {action} a cluster that a command creates"),
+                format!("allow that with {ENFORCE_FLAG}"),
+            );
+        }
+    }
+
+    /// Reports a mistake if joinder's test clients do not run.
     pub(super) fn require_test_clients(&mut self) {
+        self.require_enforcement("run its test clients in");
         if self.load.off {
             self.report_with_help(
                 "this is judged by the requests of joinder's test clients, but `load` is `off`",
@@ -123,6 +148,10 @@ impl<'f> CheckContext<'_, 'f> {
     /// Reports a mistake unless this term of a workflow, such as `cp2`, selects exactly one node that is known before
     /// the run. Returns whether it selects exactly one node.
     pub(super) fn require_one_node(&mut self, node_term: &SelectorTerm) -> bool {
+        if self.watch.is_some() {
+            return self.require_term_for_one_node(node_term);
+        }
+
         let selector = Selector(vec![node_term.clone()]);
         let selected = check_selector(
             &selector,
@@ -141,6 +170,22 @@ impl<'f> CheckContext<'_, 'f> {
             );
         }
         selected.nodes.len() == 1
+    }
+
+    fn require_term_for_one_node(&mut self, node_term: &SelectorTerm) -> bool {
+        use SelectorTerm::{ControlPlane, Etcd, First, Name, Worker};
+
+        let is_one_node = matches!(
+            node_term,
+            First | ControlPlane(_) | Worker(_) | Etcd(_) | Name(_)
+        );
+        if !is_one_node {
+            self.report_with_help(
+                format!("`{node_term}` does not select exactly one node"),
+                "write it as in `cp2` or `worker1`",
+            );
+        }
+        is_one_node
     }
 
     /// Whether the selector selects at least one node, and only workers.

@@ -132,6 +132,7 @@ macro_rules! expectations {
             /// also says what failed joins have left in etcd's member list (`residues`), and which
             /// of them were expected to fail.
             pub fn assess(&self, context: &JudgeContext<'_>) -> Assessment {
+                let context = &context.until_teardown();
                 let mut assessment = Assessment {
                     residues: context.residues(),
                     kubeadm_nodes: context.kubeadm_nodes(),
@@ -152,6 +153,7 @@ macro_rules! expectations {
                     let context = context.for_expectation(key);
                     let mut judgements = expectation.judge(&context);
                     expectation::doubt_if_kubeadm_was_unseen(key, &mut judgements, &context);
+                    context.doubt_unless_all_was_watched(&mut judgements);
                     let part = FailedPart::Expectation(key);
                     let failures = expectation.failures(part, &context, &judgements);
 

@@ -16,6 +16,10 @@ pub(super) async fn read_back_test_keys(context: &GatherContext<'_>) {
         return;
     }
 
+    if context.is_cluster_watched() {
+        return take_read_of_watcher(context).await;
+    }
+
     let case = context.case;
     let nodes = case
         .cluster
@@ -35,6 +39,17 @@ pub(super) async fn read_back_test_keys(context: &GatherContext<'_>) {
     }
 
     let read = result.map_err(NotCollected::from_error);
+    context.publish(Evidence::FinalRead { read });
+}
+
+async fn take_read_of_watcher(context: &GatherContext<'_>) {
+    let find_read = async || {
+        let is_deleted = context.is_cluster_deleted();
+        context.read_current(|current| current.find_last_read(is_deleted).cloned())
+    };
+    let read = context
+        .sample_until(RECOVERY_TIME, find_read, Result::is_ok)
+        .await;
     context.publish(Evidence::FinalRead { read });
 }
 

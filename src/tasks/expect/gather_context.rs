@@ -11,6 +11,7 @@ use super::join_results::{are_all_join_spans_known, has_failed_join};
 use super::{JudgeContext, RunningVersions};
 use crate::step::{CaseContext, StepError};
 use joinder_cluster::node::Node;
+use joinder_cluster::selects_by_events;
 use joinder_cluster::{ApiError, EtcdQueryError, member_list, select_nodes};
 use joinder_model::event::{
     Collected, Event, Evidence, Member, NodeReadiness, NotCollected, Operation,
@@ -32,6 +33,8 @@ const SPANS_TIMEOUT: Duration = Duration::from_secs(1);
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(3);
 /// After a failed step, the cluster will not reach the expected state, so waits are cut to this.
 const MAX_WAIT_AFTER_FAILED_STEP: Duration = ANSWER_TIMEOUT;
+/// How long the watch of a cluster needs to tell a deletion of its nodes from a restart.
+const DELETION_TIMEOUT: Duration = Duration::from_secs(5);
 const SAMPLE_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Why a query to etcd has no answer.
@@ -39,6 +42,8 @@ const SAMPLE_INTERVAL: Duration = Duration::from_millis(200);
 pub(super) enum QueryError<E: Display> {
     #[error(transparent)]
     NoCluster(StepError),
+    #[error("{0}")]
+    NotSampled(NotCollected),
     /// The error of each member.
     #[error("{}", join_errors(.0))]
     NoMemberAnswered(Vec<E>),
@@ -162,9 +167,39 @@ impl<'a> GatherContext<'a> {
         }
     }
 
+    /// Whether commands have created the cluster, so that only its events tell about it.
+    pub(super) fn is_cluster_watched(&self) -> bool {
+        self.case
+            .events
+            .read_state(|state| state.cluster.watched.is_some())
+    }
+
+    pub(super) fn is_cluster_deleted(&self) -> bool {
+        self.case
+            .events
+            .read_state(|state| state.cluster.before_teardown().is_some())
+    }
+
+    /// A command may have deleted its cluster a moment before it ended.
+    pub async fn wait_until_deletion_is_noticed(&self) {
+        if self.is_cluster_watched() {
+            let is_settled = async || {
+                self.case.events.read_state(|state| {
+                    let cluster = &state.cluster;
+                    let has_lost_node = cluster.nodes.keys().any(|node| cluster.is_node_gone(node));
+                    !has_lost_node || cluster.before_teardown().is_some()
+                })
+            };
+            self.sample_until(DELETION_TIMEOUT, is_settled, |is_settled| *is_settled)
+                .await;
+        }
+    }
+
     fn wait_options(&self, timeout: Duration) -> WaitOptions {
         // After a failed step, the cluster will not reach the expected state, so do not wait long.
-        let limit = if self.step_failed {
+        let limit = if self.is_cluster_deleted() {
+            Duration::ZERO
+        } else if self.step_failed {
             timeout.min(MAX_WAIT_AFTER_FAILED_STEP)
         } else {
             timeout
@@ -252,17 +287,15 @@ impl<'a> GatherContext<'a> {
         task_end: Stamp,
         read: impl FnOnce(&JudgeContext<'_>) -> T,
     ) -> T {
-        read(&JudgeContext {
+        let context = JudgeContext {
             state,
             topology: &self.case.topology,
-            versions: RunningVersions {
-                kubernetes: self.case.kubernetes_version(),
-                etcd: self.case.images.etcd.as_deref(),
-            },
+            versions: RunningVersions::find(self.case, state),
             window: TimeRange::new(self.step_began, task_end),
             step_ended: self.step_ended,
             evidence: &self.evidence.borrow(),
-        })
+        };
+        read(&context.until_teardown())
     }
 
     /// Asks an API server which Node objects are Ready, and which are not.
@@ -278,6 +311,10 @@ impl<'a> GatherContext<'a> {
     /// Returns etcd's member list from the first voter that answers. Learners and stopped members
     /// return none.
     pub(super) async fn query_members(&self) -> Result<Vec<Member>, QueryError<EtcdQueryError>> {
+        if self.is_cluster_watched() {
+            let list = self.read_current(|current| current.find_newest_sampled_list());
+            return list.map_err(QueryError::NotSampled);
+        }
         self.query_any_member(async |node| member_list(node, ANSWER_TIMEOUT).await)
             .await
     }
@@ -287,6 +324,19 @@ impl<'a> GatherContext<'a> {
         &self,
         nodes: &Selector,
     ) -> BTreeMap<String, Collected<Vec<Member>>> {
+        if self.is_cluster_watched() {
+            return self.read_current(|current| {
+                let selected = current
+                    .state
+                    .nodes
+                    .keys()
+                    .filter(|node| selects_by_events(nodes, node, current.state));
+                selected
+                    .map(|node| (node.clone(), current.find_sampled_list(node)))
+                    .collect()
+            });
+        }
+
         let mut lists = BTreeMap::new();
         let Ok(cluster) = self.case.cluster() else {
             return lists;

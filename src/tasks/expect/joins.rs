@@ -293,6 +293,11 @@ fn check_failures(
 impl Expectation for Joins {
     /// Reports mistakes in a workflow's `joins` before the run.
     fn check(&self, context: &mut CheckContext<'_, '_>) {
+        if context.refuse_watched_cluster(
+            "the command decides which joins it starts and repeats; `members` checks their result",
+        ) {
+            return;
+        }
         if !matches!(
             context.step,
             StepKind::Join(_) | StepKind::Scale | StepKind::Watched

@@ -5,11 +5,13 @@ use std::collections::BTreeSet;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
+use crate::step::CaseContext;
 use joinder_cluster::Topology;
+use joinder_cluster::selects_by_events;
 use joinder_model::event::upstream::timeout::reports_timeout;
 use joinder_model::event::{CheckId, Evidence, ExpectationKey};
 use joinder_model::state::{ClusterState, NodeState, Noise};
-use joinder_model::workflow::{SelectorTerm, When};
+use joinder_model::workflow::{Selector, SelectorTerm, When};
 use joinder_system::clock::Stamp;
 use joinder_system::time_range::TimeRange;
 
@@ -40,6 +42,24 @@ impl TimeScope {
 pub struct RunningVersions<'a> {
     pub kubernetes: Option<&'a str>,
     pub etcd: Option<&'a str>,
+}
+
+impl<'a> RunningVersions<'a> {
+    /// Of a cluster that commands create, only the nodes tell them.
+    pub fn find(case: &'a CaseContext, state: &'a ClusterState) -> Self {
+        let Some(watched) = &state.watched else {
+            return Self {
+                kubernetes: case.kubernetes_version(),
+                etcd: case.images.etcd.as_deref(),
+            };
+        };
+
+        let status = state.nodes.keys().find_map(|node| state.last_status(node));
+        Self {
+            kubernetes: Some(watched.kubernetes.as_str()).filter(|version| !version.is_empty()),
+            etcd: status.map(|status| status.version.as_str()),
+        }
+    }
 }
 
 /// Everything that a task's expectations are based on: what events have shown, live or recorded.
@@ -150,6 +170,13 @@ impl<'a> JudgeContext<'a> {
     /// Returns the full name of the node that a workflow's term stands for: `cp2` is
     /// `CLUSTER-control-plane-2`.
     pub(super) fn node_name(&self, node_term: &SelectorTerm) -> String {
+        if self.state.watched.is_some() {
+            let selector = Selector(vec![node_term.clone()]);
+            let mut names = self.state.nodes.keys();
+            let name = names.find(|name| selects_by_events(&selector, name, self.state));
+            return name.map_or_else(|| node_term.to_string(), Clone::clone);
+        }
+
         let cluster = &self.topology.name;
         match node_term {
             SelectorTerm::ControlPlane(number) => format!("{cluster}-control-plane-{number}"),

@@ -1,8 +1,9 @@
 //! `logs`: texts that logs must or must not contain.
 
+mod followed;
 mod search;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use async_trait::async_trait;
@@ -15,6 +16,7 @@ use super::{
     CheckContext, Component, Conclusion, Expectation, FailedPart, Failure, GatherContext,
     JudgeContext,
 };
+use joinder_cluster::watched::LogQuery;
 use joinder_model::event::{CheckId, Evidence, ExpectationKey, Judgement, Verdict};
 use joinder_model::state::NodeState;
 use joinder_model::workflow::When;
@@ -67,6 +69,25 @@ impl Logs {
     }
 }
 
+/// One query for each component whose logs are in the nodes.
+pub(crate) fn list_log_queries<'a>(expectations: impl Iterator<Item = &'a Logs>) -> Vec<LogQuery> {
+    let mut texts_by_component: BTreeMap<&str, BTreeSet<String>> = BTreeMap::new();
+    for (component, patterns) in expectations.flat_map(Logs::patterns_by_component) {
+        if component != Component::Kubeadm {
+            let texts = texts_by_component.entry(component.as_str()).or_default();
+            texts.extend(patterns.texts().cloned());
+        }
+    }
+
+    let queries = texts_by_component
+        .into_iter()
+        .map(|(component, texts)| LogQuery {
+            component,
+            texts: texts.into_iter().collect(),
+        });
+    queries.collect()
+}
+
 /// Conditions for a component's logs on all nodes.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
@@ -97,7 +118,11 @@ impl Expectation for Logs {
 
         for (component, patterns) in self.patterns_by_component() {
             context.require_component(component);
-            patterns.check(&mut context.at_key(component.as_str()));
+            let mut context = context.at_key(component.as_str());
+            patterns.check(&mut context);
+            if component == Component::Kubeadm {
+                context.require_enforcement("wrap kubeadm in");
+            }
         }
     }
 
@@ -111,6 +136,12 @@ impl Expectation for Logs {
 
     /// Searches each component's logs for each of its texts, and publishes the results as evidence.
     async fn gather(&self, context: &GatherContext<'_>) {
+        if context.is_cluster_watched() {
+            context
+                .wait_until(followed::DELAY_OF_LINES, |_| false)
+                .await;
+        }
+
         for (component, patterns) in self.patterns_by_component() {
             for text in patterns.texts() {
                 let matches = search_logs(context, component, text).await;
@@ -387,6 +418,9 @@ impl LogMatches {
 async fn search_logs(context: &GatherContext<'_>, component: Component, text: &str) -> LogMatches {
     if component == Component::Kubeadm {
         context.read_current(|current| search_kubeadm(current, text))
+    } else if context.is_cluster_watched() {
+        let results = context.read_current(|current| followed::search(current, component, text));
+        LogMatches::from_node_results(results)
     } else {
         search_nodes(context, component, text).await
     }

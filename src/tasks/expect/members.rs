@@ -212,7 +212,7 @@ impl Expectation for Members {
             context.warn_of_too_few_nodes("voters", self.voters, Role::has_member);
             context.warn_of_too_few_nodes("started", self.started, Role::has_member);
         }
-        if let Some(nodes) = &self.on {
+        if let Some(nodes) = self.on.as_ref().filter(|_| context.watch.is_none()) {
             check_nodes_to_ask(nodes, &mut context.at_key("on"));
         }
     }

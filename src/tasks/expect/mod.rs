@@ -34,6 +34,7 @@ mod resources;
 mod stale_reads;
 mod state;
 mod time;
+mod watched_cluster;
 mod write_gap;
 
 pub(crate) use check_context::{CheckContext, StepKind};
@@ -45,6 +46,7 @@ pub(crate) use joins::Joins;
 pub use judge_context::{JudgeContext, RunningVersions};
 pub use known_bad::{Affected, Build, Builds, KnownBad};
 pub use known_bad::{FailedTask, TaskPass};
+pub(crate) use logs::list_log_queries;
 pub(crate) use lost_writes::find_lost_writes;
 pub use members::Members;
 pub use nodes::NodesReady;

@@ -91,6 +91,11 @@ impl Expectation for NodesReady {
     }
 
     fn check(&self, context: &mut CheckContext<'_, '_>) {
+        if context.refuse_watched_cluster(
+            "joinder would have to ask its API server after the command, which may have deleted it",
+        ) {
+            return;
+        }
         if context.topology.is_etcd_only() {
             context.report("there are no Node objects, because this cluster has only etcd");
         }

@@ -160,7 +160,13 @@ impl Expectation for ExpectedOrder {
         }
 
         for (index, moment) in self.moments().iter().enumerate() {
-            context.at_index(index).require_one_node(&moment.node);
+            let mut context = context.at_index(index);
+            context.require_one_node(&moment.node);
+            if let Milestone::Node(NodeMilestone::KubeadmStarted | NodeMilestone::KubeadmFinished) =
+                moment.milestone
+            {
+                context.require_enforcement("wrap kubeadm in");
+            }
         }
     }
 

@@ -138,6 +138,9 @@ impl Expectation for Progress {
     /// Reports a mistake before the run if the cluster has no Kubernetes, or if the timeout (`within`) is zero, which
     /// no Deployment can meet.
     fn check(&self, context: &mut CheckContext<'_, '_>) {
+        if context.refuse_watched_cluster("joinder would have to create a Deployment in it") {
+            return;
+        }
         if context.topology.is_etcd_only() {
             context.report("there are no Deployments, because this cluster has only etcd");
         }

@@ -169,7 +169,7 @@ impl Expectation for Promotion {
                 | StepKind::Member
                 | StepKind::Group
         );
-        if !may_add_learners {
+        if !may_add_learners && context.watch.is_none() {
             context.report_with_help(
                 "`promotion` is about learners that this task adds",
                 "move it to a task with join, scale, member or group",
@@ -273,7 +273,28 @@ fn nodes_with_unobserved_learner<'a>(context: &JudgeContext<'a>) -> Vec<&'a str>
             nodes.push(node);
         }
     }
+    nodes.extend(
+        nodes_with_unrecorded_join(context).filter(|node| !was_seen_as_learner(state, node)),
+    );
     nodes
+}
+
+/// The nodes that a join without a record has made voters during the task.
+fn nodes_with_unrecorded_join<'a>(context: &JudgeContext<'a>) -> impl Iterator<Item = &'a str> {
+    let (state, window) = (context.state, context.window);
+    let new_voters = state.members.values().filter(move |member| {
+        member
+            .voter_since()
+            .is_some_and(|since| window.contains(since.time))
+    });
+    new_voters
+        .filter_map(|member| member.node.as_deref())
+        .filter(|node| {
+            state
+                .nodes
+                .get(*node)
+                .is_some_and(|it| it.has_unrecorded_join)
+        })
 }
 
 fn was_seen_as_learner(state: &ClusterState, node: &str) -> bool {

@@ -218,6 +218,9 @@ impl Expectation for ExpectedState {
     /// Reports mistakes before the run in a workflow's `state`, which lists facts by their source: `has a quorum` is
     /// a fact of the source `etcd`.
     fn check(&self, context: &mut CheckContext<'_, '_>) {
+        if context.refuse_watched_cluster("joinder would have to inspect its nodes after the command, which may have deleted them") {
+            return;
+        }
         if context.topology.is_etcd_only() {
             return context.report_with_help("this cluster has only etcd", "use `members`");
         }

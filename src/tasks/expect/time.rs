@@ -75,6 +75,11 @@ impl Expectation for Time {
     /// Reports mistakes in a workflow's `time` before the run: no bounds, impossible ones, or
     /// bounds for a step or for joins that the task does not have.
     fn check(&self, context: &mut CheckContext<'_, '_>) {
+        if context.refuse_watched_cluster(
+            "it is about joinder's own steps and joins; the task's `timeout` limits a command",
+        ) {
+            return;
+        }
         if self.step_bounds.is_none() && !self.is_about_joins() {
             context.report_with_help("`time` expects nothing", "add step, node or span");
         }

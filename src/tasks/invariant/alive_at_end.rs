@@ -6,6 +6,7 @@ use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 
 use super::prober::{probe_from, retry};
+use super::watched_quorum::WatchedQuorum;
 use super::{
     Invariant, InvariantInfo, ProbeRule, Prober, Rule, RuleContext, RuleResult, Violation,
 };
@@ -20,8 +21,8 @@ use joinder_system::time_range::TimeRange;
 
 pub(super) const INFO: InvariantInfo = InvariantInfo {
     requirement: "at the end, etcd has a quorum and the API serves a write",
-    evidence: "before the cluster is deleted or kept: a linearizable read from any member, and a write of the ConfigMap `joinder-probe` through the cluster's endpoint",
-    tolerance: "30 s; not after a failed task, unless that is an installer",
+    evidence: "before the cluster is deleted or kept: a linearizable read from any member, and a write of the ConfigMap `joinder-probe` through the cluster's endpoint; in a watched cluster, only the members' statuses",
+    tolerance: "30 s, or 10 s if a command deletes the cluster; not after a failed task, unless that is an installer",
     inconclusive_if: "a running node could not be asked and no other one succeeded, or it failed on a busy machine",
     origin: "`write-gap` only applies while there is a quorum",
     advice: "look at the logs of etcd and the API servers, and at what the last tasks have changed",
@@ -29,7 +30,11 @@ pub(super) const INFO: InvariantInfo = InvariantInfo {
 };
 
 #[derive(Default)]
-pub(super) struct AliveAtEnd(ProbeRule);
+pub(super) struct AliveAtEnd {
+    probes: ProbeRule,
+    /// In place of the probes.
+    watched_quorum: WatchedQuorum,
+}
 
 impl Rule for AliveAtEnd {
     fn check_event(
@@ -37,12 +42,19 @@ impl Rule for AliveAtEnd {
         record: &EventRecord,
         context: &RuleContext,
     ) -> Result<(), Violation> {
-        let result = self.0.check_event(record, context);
+        if context.setup.watch.is_some() {
+            return self.watched_quorum.check_event(record, context);
+        }
+        let result = self.probes.check_event(record, context);
         result.map_err(|violation| violation.with_incident(describe_outage(context)))
     }
 
     fn final_result(&self, context: &RuleContext) -> RuleResult {
-        self.0.final_result(context)
+        if context.setup.watch.is_some() {
+            self.watched_quorum.final_result(context)
+        } else {
+            self.probes.final_result(context)
+        }
     }
 }
 

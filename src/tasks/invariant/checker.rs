@@ -100,6 +100,15 @@ impl InvariantChecker {
         self.violated.remove(&invariant);
     }
 
+    /// Forgets what the rules know of a watched cluster, because the job has created another one.
+    pub fn restart_rules(&mut self) {
+        for (invariant, rule) in &mut self.rules {
+            if !invariant.is_about_the_run() {
+                *rule = invariant.new_rule();
+            }
+        }
+    }
+
     /// The verdicts if the case ends now: on all invariants that no event has violated, and on the damage to members. An invariant can
     /// have violations before its verdict.
     pub fn finish(&self, state: &ClusterState) -> Vec<InvariantVerdict> {
@@ -128,9 +137,16 @@ impl InvariantChecker {
         }
 
         let mut verdicts = self.apply_settings(verdicts);
+        if self
+            .watched
+            .as_ref()
+            .is_some_and(|watched| !watched.is_enforced())
+        {
+            return verdicts;
+        }
         for damage in state.find_member_damage() {
             if !self.settings.accepts_damage(damage.incident.harm) {
-                verdicts.push(self.weaken_unless_enforced(InvariantVerdict::from_damage(damage)));
+                verdicts.push(InvariantVerdict::from_damage(damage));
             }
         }
         verdicts
@@ -157,21 +173,19 @@ impl InvariantChecker {
     }
 
     /// Turns what was found into what it means for the case.
-    fn apply_settings(&self, verdicts: Vec<InvariantVerdict>) -> Vec<InvariantVerdict> {
-        let mut verdicts: Vec<InvariantVerdict> = verdicts
-            .into_iter()
-            .map(|verdict| self.weaken_unless_enforced(verdict))
-            .collect();
-        invert_where_violation_is_expected(&mut verdicts, &self.settings.violated);
-        verdicts
-    }
-
-    fn weaken_unless_enforced(&self, mut verdict: InvariantVerdict) -> InvariantVerdict {
-        if let Some(watched) = &self.watched {
-            verdict.judgement =
-                watched.weaken_unless_enforced(verdict.invariant, verdict.judgement);
+    fn apply_settings(&self, mut verdicts: Vec<InvariantVerdict>) -> Vec<InvariantVerdict> {
+        for verdict in &mut verdicts {
+            if self.watched.is_some() && verdict.invariant == Invariant::AliveAtEnd {
+                verdict.judgement.expected = super::watched_quorum::REQUIREMENT.into();
+            }
         }
-        verdict
+        invert_where_violation_is_expected(&mut verdicts, &self.settings.violated);
+        if let Some(watched) = &self.watched {
+            for verdict in &mut verdicts {
+                watched.tolerate_gap(&mut verdict.judgement);
+            }
+        }
+        verdicts
     }
 }
 

@@ -7,8 +7,8 @@ use std::time::Duration;
 use super::{CaseSetup, Invariant, InvariantChecker, Invariants};
 use joinder_model::event::{
     CallKind, CallOutcome, ClientCall, ClusterWatch, EtcdSample, Event, EventRecord, FaultStatus,
-    FinalRead, Harm, IntentSource, Judgement, KubeadmCall, Member, MemberId, MemberMilestone,
-    MemberStatus, Notice, Operation, Outcome, Verdict, WatchNotice,
+    FinalRead, Harm, IntentSource, JobKind, Judgement, KubeadmCall, Member, MemberId,
+    MemberMilestone, MemberStatus, Notice, Operation, Outcome, Verdict, WatchNotice,
 };
 use joinder_model::state::RunState;
 use joinder_system::clock::Stamp;
@@ -334,7 +334,7 @@ impl EventFixture {
     }
 
     /// Adds the event that an operation, such as a join, has succeeded on this node.
-    fn publish_operation(self, node: u64, operation: Operation) -> Self {
+    pub(super) fn publish_operation(self, node: u64, operation: Operation) -> Self {
         let began = self.now();
         self.publish(Event::OperationFinished {
             operation,
@@ -502,10 +502,10 @@ impl EventFixture {
         })
     }
 
-    /// Adds a clean-up that has removed one container, and has left these objects behind.
     /// joinder finds the nodes that a command has created.
     pub(super) fn attached(kubernetes: &str, node_count: u8) -> Self {
         let mut events = Self::default().notices(WatchNotice::Attached {
+            cluster: "one".into(),
             image: "node".into(),
             kubernetes: kubernetes.into(),
         });
@@ -523,6 +523,7 @@ impl EventFixture {
         self.notices(WatchNotice::UnrecordedKubeadm {
             node: node_name(node),
             argv: vec!["kubeadm".into(), command.into()],
+            began: None,
         })
     }
 
@@ -557,11 +558,11 @@ impl EventFixture {
     }
 
     pub(super) fn judge_watched(self, invariant: Invariant, is_enforced: bool) -> Judgement {
-        let cluster = "one".to_owned();
         let setup = CaseSetup {
             watch: Some(ClusterWatch {
-                cluster,
+                cluster: None,
                 is_enforced,
+                job: Some(JobKind::WrappedCommand),
             }),
             ..CaseSetup::default()
         };

@@ -55,6 +55,7 @@ mod settings;
 mod stable_leader;
 mod task_timeouts;
 mod watched_cluster;
+mod watched_quorum;
 mod watches;
 mod writes_acknowledged;
 mod writes_kept;

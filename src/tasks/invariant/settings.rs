@@ -21,6 +21,9 @@ pub struct Invariants {
     /// Invariants that must be violated at some time: the case fails if one of them holds.
     #[serde(default)]
     pub violated: Vec<Invariant>,
+    /// kinder's workflows reset nodes in any order, and cannot declare that.
+    #[serde(skip)]
+    pub accepts_lost_members: bool,
 }
 
 impl Invariants {
@@ -29,13 +32,16 @@ impl Invariants {
         Self {
             fail_fast: Some(false),
             off: Invariant::ALL.to_vec(),
-            violated: Vec::new(),
+            ..Self::default()
         }
     }
 
     /// Only those that apply to a cluster that commands create.
-    pub fn of_watched_cluster() -> Self {
-        let mut settings = Self::none();
+    pub fn of_kinder_workflow() -> Self {
+        let mut settings = Self {
+            accepts_lost_members: true,
+            ..Self::none()
+        };
         settings
             .off
             .retain(|invariant| !invariant.applies_to_watched_cluster());
@@ -63,9 +69,9 @@ impl Invariants {
 
     /// Whether `off` or `violated` has each invariant that would report this damage to a member.
     pub(super) fn accepts_damage(&self, damage: Harm) -> bool {
-        Invariant::reporters_of(damage)
-            .iter()
-            .all(|invariant| self.accepts_violation_of(*invariant))
+        let mut reporters = Invariant::reporters_of(damage).iter();
+        reporters.all(|invariant| self.accepts_violation_of(*invariant))
+            || (damage == Harm::LostMember && self.accepts_lost_members)
     }
 
     /// Whether an enabled invariant needs the files and settings of each control plane to be read

@@ -1,22 +1,27 @@
-//! Which invariants apply to a cluster that commands create, and whether they count.
+//! Which invariants apply to a cluster that commands create, and what missing evidence means there.
 
 use super::{Invariant, RuleResult};
-use joinder_model::event::{ClusterWatch, ENFORCE_FLAG, Event, EventRecord, Judgement};
+use joinder_model::event::{ClusterWatch, ENFORCE_FLAG, Event, EventRecord, Judgement, Verdict};
 use joinder_model::state::WatchRecord;
 
 /// They are about the run, whoever creates a cluster.
 const ABOUT_THE_RUN: [Invariant; 2] = [Invariant::Limits, Invariant::NothingLeft];
-const JUDGED_BY_SAMPLES: [Invariant; 10] = [
+/// joinder sees their violation without writing to the cluster, and no busy machine can cause it.
+const JUDGED_BY_DEFAULT: [Invariant; 7] = [
     Invariant::OneCluster,
+    Invariant::OneLeader,
+    Invariant::DataEqual,
+    Invariant::NoAlarm,
+    Invariant::NoEtcdCrash,
+    Invariant::AliveAtEnd,
+    Invariant::LearnerFirst,
+];
+/// These and the following ones need [`ENFORCE_FLAG`].
+const JUDGED_BY_SAMPLES: [Invariant; 4] = [
     Invariant::SameList,
     Invariant::LearnerLimit,
     Invariant::LearnerFlag,
-    Invariant::DataEqual,
-    Invariant::OneLeader,
-    Invariant::NoAlarm,
     Invariant::StableLeader,
-    Invariant::LearnerFirst,
-    Invariant::NoEtcdCrash,
 ];
 const JUDGED_BY_CLIENTS: [Invariant; 4] = [
     Invariant::WriteGap,
@@ -36,9 +41,14 @@ const FIRST_MINOR_WITH_ONLY_LEARNERS: u64 = 32;
 impl Invariant {
     /// Whether it can be judged in a cluster that commands create.
     pub(crate) fn applies_to_watched_cluster(self) -> bool {
-        JUDGED_BY_SAMPLES.contains(&self)
+        JUDGED_BY_DEFAULT.contains(&self)
+            || JUDGED_BY_SAMPLES.contains(&self)
             || JUDGED_BY_RECORDED_JOINS.contains(&self)
             || JUDGED_BY_CLIENTS.contains(&self)
+    }
+
+    pub fn is_about_the_run(self) -> bool {
+        ABOUT_THE_RUN.contains(&self)
     }
 }
 
@@ -69,6 +79,10 @@ impl WatchedClusterChecks {
         self.record.has_external_etcd
     }
 
+    pub(super) fn is_enforced(&self) -> bool {
+        self.record.plan.is_enforced
+    }
+
     fn describe_missing_evidence(&self) -> Option<String> {
         self.record.describe_missing_nodes().or_else(|| {
             (!self.has_member_responded).then(|| "no member of etcd has responded".to_owned())
@@ -78,12 +92,12 @@ impl WatchedClusterChecks {
     /// Why the invariant does not apply, by what is known so far.
     pub(super) fn find_exemption(&self, invariant: Invariant) -> Option<Exemption<'_>> {
         let record = &self.record;
-        if ABOUT_THE_RUN.contains(&invariant) {
+        if invariant.is_about_the_run() {
             None
         } else if !invariant.applies_to_watched_cluster() {
             Some(Exemption::NotCreatedByJoinder)
-        } else if JUDGED_BY_CLIENTS.contains(&invariant) && !record.plan.is_enforced {
-            Some(Exemption::NoClients)
+        } else if !JUDGED_BY_DEFAULT.contains(&invariant) && !self.is_enforced() {
+            Some(Exemption::NotEnforced)
         } else if invariant == Invariant::LearnerFirst && may_add_voters(&record.kubernetes) {
             Some(Exemption::MayAddVoters)
         } else if JUDGED_BY_RECORDED_JOINS.contains(&invariant) {
@@ -99,31 +113,30 @@ impl WatchedClusterChecks {
         if let Some(exemption) = self.find_exemption(invariant) {
             return RuleResult::NotApplicable(exemption.to_string());
         }
-        if ABOUT_THE_RUN.contains(&invariant) || matches!(result, RuleResult::Violated(_)) {
+        if invariant.is_about_the_run() || matches!(result, RuleResult::Violated(_)) {
             return result;
         }
+        let is_optional = self.record.clusters.is_empty() && !self.record.plan.requires_cluster();
         match self.describe_missing_evidence() {
+            Some(reason) if is_optional => RuleResult::NotApplicable(reason),
             Some(reason) => RuleResult::Inconclusive(reason),
             None => result,
         }
     }
 
-    pub(super) fn weaken_unless_enforced(
-        &self,
-        invariant: Invariant,
-        judgement: Judgement,
-    ) -> Judgement {
-        if self.record.plan.is_enforced || ABOUT_THE_RUN.contains(&invariant) {
-            judgement
-        } else {
-            judgement.into_unenforced()
+    /// By default, a gap in the evidence must not turn a job red. Having seen nothing at all of a required cluster is no gap.
+    pub(super) fn tolerate_gap(&self, judgement: &mut Judgement) {
+        let is_blind = !self.has_member_responded && self.record.plan.requires_cluster();
+        if judgement.verdict == Verdict::Inconclusive && !self.is_enforced() && !is_blind {
+            judgement.verdict = Verdict::NotApplicable;
+            judgement.lacks_evidence = true;
         }
     }
 }
 
 pub(super) enum Exemption<'a> {
     NotCreatedByJoinder,
-    NoClients,
+    NotEnforced,
     MayAddVoters,
     UnrecordedJoin { node: &'a str },
 }
@@ -132,7 +145,7 @@ impl std::fmt::Display for Exemption<'_> {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
             Self::NotCreatedByJoinder => f.write_str("a command creates the cluster"),
-            Self::NoClients => write!(f, "joinder only writes to this cluster with {ENFORCE_FLAG}"),
+            Self::NotEnforced => write!(f, "it is only judged with {ENFORCE_FLAG}"),
             Self::MayAddVoters => write!(
                 f,
                 "a kubeadm before 1.{FIRST_MINOR_WITH_ONLY_LEARNERS} may add voters"
@@ -169,18 +182,52 @@ mod tests {
         events.judge_watched(invariant, true).verdict
     }
 
+    fn by_default(events: EventFixture, invariant: Invariant) -> Verdict {
+        events.judge_watched(invariant, false).verdict
+    }
+
     #[test]
-    fn a_violation_only_counts_if_it_is_enforced() {
+    fn a_new_voter_counts_by_default() {
         for joining in [
             one_voter("v1.36.3").starts_kubeadm(2, "join"),
             one_voter("v1.38.0-alpha.0.12+0123abc").starts_unrecorded_kubeadm(2, "join"),
         ] {
             let events = adds_voter(joining);
-            let watched = events.clone().judge_watched(Invariant::LearnerFirst, false);
 
-            assert_eq!(watched.verdict, Verdict::NotApplicable);
-            assert_eq!(watched.unenforced, Some(Verdict::Fail));
+            assert_eq!(
+                by_default(events.clone(), Invariant::LearnerFirst),
+                Verdict::Fail
+            );
             assert_eq!(enforced(events, Invariant::LearnerFirst), Verdict::Fail);
+        }
+    }
+
+    #[test]
+    fn the_other_invariants_are_only_judged_if_they_are_enforced() {
+        let events = one_voter("v1.36.3").lists_new_learners(1, &[2, 3]);
+
+        let judgement = events.judge_watched(Invariant::LearnerLimit, false);
+
+        assert_eq!(judgement.finding(), Verdict::NotApplicable);
+    }
+
+    #[test]
+    fn by_default_a_gap_is_only_named_but_a_cluster_without_any_sample_is_inconclusive() {
+        let failure = WatchNotice::Failed {
+            reason: "cannot watch cp-2".into(),
+        };
+        let with_gap = one_voter("v1.36.3").notices(failure);
+        let silent = EventFixture::attached("v1.36.3", 1).does_not_answer(1);
+
+        let judgement = with_gap.judge_watched(Invariant::OneCluster, false);
+
+        assert_eq!(judgement.verdict, Verdict::NotApplicable);
+        assert!(judgement.lacks_evidence);
+        for events in [silent, EventFixture::default()] {
+            assert_eq!(
+                by_default(events, Invariant::OneCluster),
+                Verdict::Inconclusive
+            );
         }
     }
 

@@ -14,7 +14,8 @@ use super::join_flags::check_join_flags;
 use super::task_lines::find_task_lines;
 use super::{
     Language, Plan, Step, Task, UnsupportedPlan, client_load, cluster_checks, external_etcd,
-    faults, ignored_settings, installers, known_bad, kubeadm_documents, task_checker, upgrades,
+    faults, ignored_settings, installers, known_bad, kubeadm_documents, plan_cluster_watch,
+    rename_unused_nodes, task_checker, upgrades,
 };
 use crate::expect::KnownBad;
 use crate::fault::Fault;
@@ -23,6 +24,7 @@ use crate::step::kubernetes_minor;
 use joinder_cluster::Topology;
 use joinder_cluster::kubeadm::version_rules::VersionError;
 use joinder_containers::image::version::VersionRequest;
+use joinder_model::event::{ClusterWatch, JobKind};
 use joinder_model::workflow::file::{Problem, Sources, YamlNode, decode};
 use joinder_model::workflow::{ClusterSpec, Findings, KeyPath, Load, OrderedMap, Scalar};
 
@@ -106,7 +108,18 @@ pub(super) fn plan_case(
 
     equip_nodes_for_faults(&mut workflow);
 
-    let cluster_plan = plan_and_check_cluster(&workflow.cluster, &inputs.cluster, &mut findings);
+    let name = workflow.cluster.name.as_ref();
+    let watch = plan_cluster_watch(
+        &workflow.tasks,
+        name,
+        JobKind::Workflow,
+        inputs.cluster.options,
+    );
+    let cluster_inputs = ClusterInputs {
+        options: &rename_unused_nodes(inputs.cluster.options, watch.as_ref()),
+        ..inputs.cluster
+    };
+    let cluster_plan = plan_and_check_cluster(&workflow.cluster, &cluster_inputs, &mut findings);
     check_settings(&workflow, &mut findings);
 
     // If an error has removed a part of the file, checking the tasks against each other would give false errors.
@@ -136,14 +149,14 @@ pub(super) fn plan_case(
     let standalone = standalone_workflow(root, &workflow.cluster, &topology.spec);
     upgrades::extend_default_timeouts(&mut workflow.tasks, &standalone, &topology);
     if !inputs.cluster.options.is_recorded {
-        check_tasks_and_selectors(&workflow, &topology, &mut findings);
+        check_tasks_and_selectors(&workflow, &topology, watch.as_ref(), &mut findings);
         let chosen_etcd = inputs
             .cluster
             .options
             .cluster
             .external_etcd
             .or(workflow.cluster.etcd.external);
-        if chosen_etcd.is_none() {
+        if chosen_etcd.is_none() && watch.is_none() {
             external_etcd::check_expected_voters(&workflow.tasks, &topology, &mut findings);
         }
     }
@@ -169,7 +182,7 @@ pub(super) fn plan_case(
         env: inputs.env,
         cluster: topology.spec.clone(),
         topology,
-        watch: None,
+        watch,
         load: workflow.load,
         known_bad: workflow.known_bad,
         invariants: workflow.invariants,
@@ -182,11 +195,6 @@ pub(super) fn plan_case(
         plan.topology.spec.offline.get_or_insert(true);
         plan.cluster.offline = plan.topology.spec.offline;
     }
-    plan.watch = super::plan_cluster_watch(
-        &plan,
-        workflow.cluster.name.as_ref(),
-        inputs.cluster.options,
-    );
     let options = inputs.cluster.options;
     check_supported_by_kubernetes(&plan, options.is_recorded, &mut findings);
     // Documents with an error would only get it reported a second time.
@@ -225,6 +233,7 @@ fn check_settings(workflow: &Workflow, findings: &mut Findings<'_>) {
 fn check_tasks_and_selectors(
     workflow: &Workflow,
     topology: &Topology,
+    watch: Option<&ClusterWatch>,
     findings: &mut Findings<'_>,
 ) {
     let tasks = &workflow.tasks;
@@ -236,7 +245,14 @@ fn check_tasks_and_selectors(
     }
     known_bad::check_entries(&workflow.known_bad, tasks, findings);
     check_join_flags(tasks, &workflow.known_bad, &KeyPath::default(), findings);
-    task_checker::check_tasks(tasks, topology, &topology.spec, &workflow.load, findings);
+    task_checker::check_tasks(
+        tasks,
+        topology,
+        &topology.spec,
+        &workflow.load,
+        watch,
+        findings,
+    );
 }
 
 /// Only the tag is known here. The run also compares the image's contents.

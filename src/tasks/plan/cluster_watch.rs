@@ -1,165 +1,151 @@
-//! Finds the cluster that a workflow's commands create, for joinder to watch.
+//! Plans the watch of a cluster that a workflow's commands create. Which cluster that is only shows while they run.
 
 use std::path::Path;
 
-use serde_json::Value;
+use serde_json::json;
 
-use super::{Plan, PlanOptions, Step};
-use crate::step::{Cmd, program_name};
-use joinder_cluster::DEFAULT_CLUSTER_NAME;
-use joinder_model::event::ClusterWatch;
+use super::{Plan, PlanOptions, Step, Task, plan_text};
+use crate::step::Cmd;
+use joinder_cluster::{DEFAULT_CLUSTER_NAME, Topology};
+use joinder_model::event::{ClusterWatch, JobKind};
+use joinder_model::workflow::{ClusterSpec, Problems};
+use joinder_system::shell;
+use joinder_system::wait::FOREVER;
 
-/// That of kind and kinder.
-const KIND_CLUSTER_NAME: &str = "kind";
-const KIND_NAME_VARIABLE: &str = "KIND_CLUSTER_NAME";
+/// The name of a wrapped command's case and task.
+const JOB_NAME: &str = "job";
 
-/// `None` if the workflow's own steps create nodes, or if neither `--name`, `cluster.name` nor a command names a cluster.
+/// `None` if the tasks create nodes themselves, or if there is neither a command nor the name of a cluster.
 pub(crate) fn plan_cluster_watch(
-    plan: &Plan,
+    tasks: &[Task],
     name_in_file: Option<&String>,
+    job: JobKind,
     options: &PlanOptions,
 ) -> Option<ClusterWatch> {
-    if plan.creates_nodes() {
-        return None;
-    }
+    let cluster = options.watch.cluster.as_ref().or(name_in_file);
+    let mut all_tasks = tasks.iter().flat_map(Task::with_group_tasks);
+    let has_command = all_tasks.any(|task| matches!(task.step, Step::Cmd(_)));
 
-    let variable_of_kind = plan
-        .env
-        .iter()
-        .find_map(|(name, value)| (name == KIND_NAME_VARIABLE).then_some(value))
-        .or_else(|| options.env.get(KIND_NAME_VARIABLE));
-    let named_by_command = || {
-        plan.all_tasks().find_map(|task| match &task.step {
-            Step::Cmd(cmd) => find_created_cluster(cmd, variable_of_kind.map(String::as_str)),
-            _ => None,
-        })
-    };
-
-    let explicit_name = options.watch.cluster.as_ref().or(name_in_file);
-    Some(ClusterWatch {
-        cluster: explicit_name.cloned().or_else(named_by_command)?,
+    let may_get_cluster = has_command || cluster.is_some();
+    (may_get_cluster && !tasks.iter().any(Task::creates_nodes)).then(|| ClusterWatch {
+        cluster: cluster.cloned(),
         is_enforced: options.watch.is_enforced,
+        job: Some(job),
     })
 }
 
-/// The name of the first cluster that the command or its script creates, unless only the shell will know it.
-fn find_created_cluster(cmd: &Cmd, variable_of_kind: Option<&str>) -> Option<String> {
-    let commands = cmd.simple_commands();
-    let mut variable_of_kind = variable_of_kind;
-    for words in &commands {
-        variable_of_kind = find_flag(words, &[KIND_NAME_VARIABLE]).or(variable_of_kind);
-        let default_name = match find_creating_tool(words) {
-            Some("kind") => variable_of_kind
-                .map(str::to_owned)
-                .or_else(|| read_name_in_config(cmd, words))
-                .unwrap_or_else(|| KIND_CLUSTER_NAME.to_owned()),
-            Some("kinder") => KIND_CLUSTER_NAME.to_owned(),
-            Some("joinder") => DEFAULT_CLUSTER_NAME.to_owned(),
-            _ => continue,
-        };
+/// kind allows names that joinder's own nodes cannot have, such as `e2e-1.36`. No node of a watching plan is ever created, so these
+/// options give them another name.
+pub(crate) fn rename_unused_nodes(
+    options: &PlanOptions,
+    watch: Option<&ClusterWatch>,
+) -> PlanOptions {
+    let is_only_for_kind = |name: &str| {
+        let is_allowed = |c: char| matches!(c, 'a'..='z' | '0'..='9' | '.' | '-');
+        !name.is_empty()
+            && name.chars().all(is_allowed)
+            && Topology::from_spec(&ClusterSpec::default(), Some(name)).is_err()
+    };
 
-        let name = find_flag(words, &["--name", "-n"]).map_or(default_name, str::to_owned);
-        return (!name.is_empty() && !name.contains('$')).then_some(name);
+    let mut options = options.clone();
+    if watch
+        .and_then(|watch| watch.cluster.as_deref())
+        .is_some_and(is_only_for_kind)
+    {
+        options.cluster_name = Some(DEFAULT_CLUSTER_NAME.to_owned());
     }
-    None
+    options
 }
 
-/// The program that these words call with `create cluster`.
-fn find_creating_tool(words: &[String]) -> Option<&str> {
-    let create = words
-        .windows(2)
-        .position(|pair| pair == ["create", "cluster"])?;
-    let mut programs = words[..create].iter().map(|word| program_name(word));
-    programs.find(|name| matches!(*name, "kind" | "kinder" | "joinder"))
-}
+/// Plans `joinder run -- PROGRAM ARGS` as a workflow with one task.
+pub fn plan_wrapped_command(command: &Cmd, options: &PlanOptions) -> Result<Plan, Problems> {
+    let Cmd { program, args, .. } = command.with_escaped_templates();
+    let task = json!({
+        "name": JOB_NAME,
+        "cmd": program,
+        "args": args,
+        "timeout": format!("{}s", FOREVER.as_secs()),
+    });
+    let workflow = json!({"version": 2, "tasks": [task]});
 
-fn read_name_in_config(cmd: &Cmd, words: &[String]) -> Option<String> {
-    let dir = cmd.dir.as_deref().unwrap_or(Path::new(""));
-    let path = dir.join(find_flag(words, &["--config"])?);
-    // A pipe can only be read once.
-    let text = path
-        .is_file()
-        .then(|| std::fs::read_to_string(path))?
-        .ok()?;
-    let config: Value = serde_saphyr::from_str(&text).ok()?;
-    config["name"].as_str().map(str::to_owned)
-}
-
-/// The last value of `NAME=VALUE` or `NAME VALUE`.
-fn find_flag<'a>(words: &'a [String], names: &[&str]) -> Option<&'a str> {
-    words
-        .iter()
-        .enumerate()
-        .rev()
-        .find_map(|(index, word)| match word.split_once('=') {
-            Some((name, value)) => names.contains(&name).then_some(value),
-            None if names.contains(&word.as_str()) => words.get(index + 1).map(String::as_str),
-            None => None,
-        })
+    let mut file = plan_text(Path::new(JOB_NAME), &workflow.to_string(), options, None)?;
+    let mut plan = file.plans.swap_remove(0);
+    if let (Some(watch), Step::Cmd(cmd)) = (&mut plan.watch, &mut plan.tasks[0].step) {
+        watch.job = Some(JobKind::WrappedCommand);
+        cmd.is_wrapped = true;
+        plan.file = shell::abbreviated_command_line(&cmd.words());
+    }
+    // These are about the text of a file, which the user has not written.
+    plan.line_warnings.clear();
+    plan.task_lines.clear();
+    Ok(plan)
 }
 
 #[cfg(test)]
 mod tests {
-    use crate::plan::{PlanOptions, plan_text};
+    use super::*;
 
-    fn watched_cluster(workflow: &str, flag: Option<&str>) -> Option<String> {
+    fn plan_watch(workflow: &str, flag: Option<&str>) -> Result<Option<ClusterWatch>, Problems> {
         let mut options = PlanOptions::default();
         options.watch.cluster = flag.map(str::to_owned);
-        let mut file = plan_text("w.yaml".as_ref(), workflow, &options, None)
-            .unwrap_or_else(|problems| panic!("{problems}"));
-        Some(file.plans.remove(0).watch?.cluster)
+        options.cluster_name = flag.map(str::to_owned);
+        let mut file = plan_text("w.yaml".as_ref(), workflow, &options, None)?;
+        Ok(file.plans.remove(0).watch)
     }
 
-    fn with_script(script: &str) -> String {
-        format!("{{version: 2, tasks: [{{name: a, cmd: bash, args: [-c, {script:?}]}}]}}")
+    fn watched_name(workflow: &str, flag: Option<&str>) -> Option<String> {
+        plan_watch(workflow, flag).unwrap().unwrap().cluster
     }
 
     #[test]
-    fn a_command_names_the_cluster_that_it_creates() {
-        for (script, expected) in [
-            ("kinder create cluster --name=a --loglevel=debug", Some("a")),
-            (
-                "set -e; sudo ./bin/kind -v 3 create cluster -n b && ./e2e.sh",
-                Some("b"),
-            ),
-            ("kinder --name c create cluster", Some("c")),
-            ("kind create cluster", Some("kind")),
-            ("KIND_CLUSTER_NAME=d kind create cluster", Some("d")),
-            ("export KIND_CLUSTER_NAME=e\nkind create cluster", Some("e")),
-            ("joinder create cluster", Some("joinder")),
-            ("kind create cluster --name \"$NAME\"", None),
-            ("kind create cluster --name $(hostname)", None),
-            ("kinder do kubeadm-join --name=a", None),
-            ("eksctl create cluster --name=a", None),
-        ] {
-            let found = watched_cluster(&with_script(script), None);
-            assert_eq!(found.as_deref(), expected, "{script}");
+    fn the_text_of_a_command_names_no_cluster() {
+        let workflow =
+            "{version: 2, tasks: [{name: a, cmd: kind, args: [create, cluster, --name, a]}]}";
+        assert_eq!(watched_name(workflow, None), None);
+    }
+
+    #[test]
+    fn the_flag_wins_over_the_file_and_both_take_any_name_of_kind() {
+        let workflow = "{version: 2, cluster: {name: e2e-1.36}, tasks: [{name: a, cmd: ./e2e.sh}]}";
+        let long_name = "a".repeat(50);
+
+        assert_eq!(watched_name(workflow, None).unwrap(), "e2e-1.36");
+        for name in ["flag", "a.b", "a-", &long_name] {
+            assert_eq!(watched_name(workflow, Some(name)).unwrap(), name);
         }
-    }
-
-    #[test]
-    fn kinds_configuration_can_name_it() {
-        let dir = tempfile::tempdir().unwrap();
-        let config = dir.path().join("kind.yaml");
-        std::fs::write(&config, "kind: Cluster\nname: from-file\n").unwrap();
-
-        let script = format!("kind create cluster --config {}", config.display());
-        assert_eq!(
-            watched_cluster(&with_script(&script), None).unwrap(),
-            "from-file"
-        );
-    }
-
-    #[test]
-    fn an_explicit_name_wins() {
-        let workflow = "{version: 2, cluster: {name: mine}, tasks: [{name: a, cmd: kind, args: [create, cluster]}]}";
-        assert_eq!(watched_cluster(workflow, None).unwrap(), "mine");
-        assert_eq!(watched_cluster(workflow, Some("flag")).unwrap(), "flag");
+        assert!(plan_watch(workflow, Some("Upper")).is_err());
     }
 
     #[test]
     fn a_workflow_with_nodes_of_its_own_watches_no_others() {
         let workflow = "{version: 2, tasks: [{name: a, init: {}}, {name: b, cmd: kind, args: [create, cluster]}]}";
-        assert_eq!(watched_cluster(workflow, Some("flag")), None);
+        assert_eq!(plan_watch(workflow, Some("flag")).unwrap(), None);
+        assert!(plan_watch(workflow, Some("a.b")).is_err());
+    }
+
+    #[test]
+    fn a_wrapped_command_keeps_its_arguments() {
+        let args = [
+            "{{.State.Pid}}",
+            "{{{ a }}}",
+            "$HOME",
+            "",
+            "a\n\"b\"\t\u{1b}",
+            "1",
+            "true",
+        ]
+        .map(str::to_owned);
+
+        let command = Cmd {
+            program: "./my job".into(),
+            args: args.into(),
+            dir: None,
+            is_wrapped: true,
+        };
+
+        let plan = plan_wrapped_command(&command, &PlanOptions::default()).unwrap();
+
+        assert_eq!(plan.tasks[0].local_command(), Some(command));
+        assert_eq!(plan.warnings().count(), 0);
     }
 }

@@ -95,9 +95,23 @@ pub(crate) fn plan_file(
         // If the file is a configuration of kubeadm or kind, saying so helps more than its errors as a workflow.
         match Format::detect_in_text(&text) {
             Some(config_format) => explain_config_file(path, config_format).into(),
+            None if text.starts_with("#!") => explain_script(path).into(),
             None => problems,
         }
     })
+}
+
+fn explain_script(path: &Path) -> Problem {
+    let path = path.display().to_string();
+    let command = if path.contains('/') {
+        path.clone()
+    } else {
+        format!("./{path}")
+    };
+    Problem::without_position(format!("{path} is a script, not a workflow")).with_help(format!(
+        "to check etcd while it runs: joinder run -- {}",
+        quoted(&command)
+    ))
 }
 
 fn explain_config_file(path: &Path, format: Format) -> Problem {

@@ -2,8 +2,8 @@
 
 use super::{Step, Task};
 use crate::expect::Joins;
-use joinder_cluster::term_selects;
-use joinder_model::event::{Harm, IntentSource, Role};
+use joinder_cluster::selects_by_events;
+use joinder_model::event::{Harm, IntentSource};
 use joinder_model::state::ClusterState;
 use joinder_model::workflow::{Residue, Selector, SelectorTerm};
 
@@ -28,7 +28,7 @@ impl PlannedIntent {
     pub fn select_nodes(&self, state: &ClusterState) -> Vec<String> {
         let mut names: Vec<String> = state.nodes.keys().cloned().collect();
         if let Some(selector) = &self.nodes {
-            names.retain(|name| selects(selector, name, state));
+            names.retain(|name| selects_by_events(selector, name, state));
         }
         names
     }
@@ -84,7 +84,9 @@ impl Task {
     pub fn discards_writes(&self, state: &ClusterState) -> bool {
         let is_left_alone = |voter: &String| {
             let is_reset_now = self.with_group_tasks().any(|task| match &task.step {
-                Step::Reset(reset) => reset.runs_kubeadm() && selects(&reset.nodes, voter, state),
+                Step::Reset(reset) => {
+                    reset.runs_kubeadm() && selects_by_events(&reset.nodes, voter, state)
+                }
                 _ => false,
             });
             !is_reset_now && !state.is_reset(voter)
@@ -126,23 +128,4 @@ impl Task {
                 )
         })
     }
-}
-
-/// Decides by the events, so that it also works in a replay, and in a cluster that commands create.
-fn selects(selector: &Selector, name: &str, state: &ClusterState) -> bool {
-    let role = state.nodes.get(name).and_then(|node| node.role);
-    let role = role.unwrap_or(Role::ControlPlane);
-    let is_first = [SelectorTerm::ControlPlane(1), SelectorTerm::Etcd(1)]
-        .iter()
-        .any(|term| term_selects(term, name, role, false) == Some(true));
-    let is_leader = state.leader_at(state.now).as_deref() == Some(name);
-
-    selector.0.iter().any(|term| match term {
-        SelectorTerm::Leader => is_leader,
-        SelectorTerm::Followers => !is_leader && state.voter_nodes().contains(name),
-        SelectorTerm::Learner => state
-            .last_status(name)
-            .is_some_and(|status| status.is_learner),
-        _ => term_selects(term, name, role, is_first) == Some(true),
-    })
 }

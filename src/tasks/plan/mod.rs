@@ -31,7 +31,8 @@ pub use cluster_checks::is_valid_mount;
 pub use cluster_planner::{
     ClusterError, ClusterInputs, ClusterPlan, plan_cluster, set_pod_subnets,
 };
-pub(crate) use cluster_watch::plan_cluster_watch;
+pub use cluster_watch::plan_wrapped_command;
+pub(crate) use cluster_watch::{plan_cluster_watch, rename_unused_nodes};
 pub use file_planner::PlannedFile;
 pub use file_planner::plan_text;
 pub(crate) use file_planner::{OtherLanguage, plan_file};

@@ -93,6 +93,18 @@ impl Task {
         }
     }
 
+    pub(super) fn creates_nodes(&self) -> bool {
+        matches!(
+            self.step,
+            Step::Create(_) | Step::Init(_) | Step::Install(_) | Step::Capi(_)
+        )
+    }
+
+    /// Whether it is the command of `joinder run -- COMMAND`.
+    pub fn is_wrapped_command(&self) -> bool {
+        matches!(&self.step, Step::Cmd(cmd) if cmd.is_wrapped)
+    }
+
     /// Whether `watchCalls` is set, on the task or on its `join`.
     pub fn watches_calls(&self) -> bool {
         self.watch_calls || matches!(&self.step, Step::Join(join) if join.watch_calls)

@@ -7,6 +7,7 @@ use crate::fault::{Fault, FaultChecker, StepActivity};
 use crate::step::{PlannedCluster, Prerequisite};
 use joinder_cluster::PlannedNode;
 use joinder_cluster::Topology;
+use joinder_model::event::ClusterWatch;
 use joinder_model::workflow::{ClusterSpec, DurationSpec, Findings, KeyPath, Load};
 
 /// Checks each task, in order, against the cluster that the earlier ones will have left.
@@ -15,12 +16,14 @@ pub(super) fn check_tasks(
     topology: &Topology,
     spec: &ClusterSpec,
     load: &Load,
+    watch: Option<&ClusterWatch>,
     findings: &mut Findings<'_>,
 ) {
     let mut checker = TaskChecker {
         cluster: PlannedCluster::new(topology, spec),
         unhealed_faults: Vec::new(),
         load,
+        watch,
     };
 
     let list_path = KeyPath::default().key("tasks");
@@ -50,6 +53,7 @@ struct TaskChecker<'a> {
     /// Faults that last until they are healed.
     unhealed_faults: Vec<Fault>,
     load: &'a Load,
+    watch: Option<&'a ClusterWatch>,
 }
 
 impl TaskChecker<'_> {
@@ -305,7 +309,7 @@ impl TaskChecker<'_> {
             return;
         }
 
-        if !self.cluster.is_initialized() {
+        if !self.cluster.is_initialized() && self.watch.is_none() {
             findings.report_with_help(
                 path,
                 "`expect` needs an initialized cluster, which does not exist after this task",
@@ -321,7 +325,9 @@ impl TaskChecker<'_> {
                 earlier_faults: &self.unhealed_faults,
                 topology: &self.cluster.topology,
                 load: self.load,
-                has_unplanned_nodes: self.cluster.is_managed_by_cluster_api(),
+                has_unplanned_nodes: self.cluster.is_managed_by_cluster_api()
+                    || self.watch.is_some(),
+                watch: self.watch,
                 path: path.key(key.as_str()),
                 findings,
             });

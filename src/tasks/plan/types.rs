@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use super::{Step, Task};
-use crate::expect::KnownBad;
+use crate::expect::{KnownBad, list_log_queries};
 use crate::invariant::{CaseSetup, Invariants};
 use crate::step::Order;
 use joinder_cluster::Topology;
@@ -12,6 +12,7 @@ use joinder_cluster::config_file::ConfigReport;
 use joinder_cluster::kubeadm::overrides::{KubeadmOverrides, PatchError};
 use joinder_cluster::kubeadm::version_rules::VersionError;
 use joinder_cluster::kubeadm::versioned_settings::MissingSetting;
+use joinder_cluster::watched::LogQuery;
 use joinder_model::event::{ClusterWatch, TaskLines, TaskPlan};
 use joinder_model::workflow::{ClusterSpec, Load, Timeouts};
 
@@ -104,12 +105,19 @@ impl Plan {
 
     /// Does any task create nodes?
     pub fn creates_nodes(&self) -> bool {
-        self.tasks.iter().any(|task| {
-            matches!(
-                task.step,
-                Step::Create(_) | Step::Init(_) | Step::Install(_) | Step::Capi(_)
-            )
-        })
+        self.tasks.iter().any(Task::creates_nodes)
+    }
+
+    pub fn wraps_command(&self) -> bool {
+        self.watch.as_ref().is_some_and(ClusterWatch::wraps_command)
+    }
+
+    /// What the expectations of all tasks look for in the logs of nodes.
+    pub fn log_queries(&self) -> Vec<LogQuery> {
+        list_log_queries(
+            self.all_tasks()
+                .filter_map(|task| task.expect.logs.as_ref()),
+        )
     }
 
     /// The settings of this case that decide which invariants apply to it, and with which limits. Invariants are the

@@ -14,8 +14,10 @@ use super::shell_words::{Words, split_commands};
 use super::{CaseContext, PlannedCluster, Prerequisite, Result, RunStep, StepError, TaskContext};
 use crate::fault::{EtcdMethod, StepActivity};
 use joinder_cluster::Topology;
+use joinder_cluster::watched::publish_notice;
+use joinder_model::event::WatchNotice;
 use joinder_model::workflow::{ARTIFACTS_PLACEHOLDER, Findings, KeyPath};
-use joinder_system::process::{self, ProcessExit, ProcessResult, Program};
+use joinder_system::process::{self, Pipe, ProcessExit, ProcessResult, Program};
 use joinder_system::secret::Redactor;
 use joinder_system::shell;
 
@@ -49,6 +51,9 @@ pub struct Cmd {
     pub args: Vec<String>,
     /// The directory to run it in. Default: the current directory, not that of the workflow.
     pub dir: Option<PathBuf>,
+    /// Whether it is the command of `joinder run -- COMMAND`.
+    #[serde(skip)]
+    pub is_wrapped: bool,
 }
 
 impl RunStep for Cmd {
@@ -80,7 +85,9 @@ impl RunStep for Cmd {
     }
 
     async fn run(&self, context: &CaseContext, task: &TaskContext<'_>) -> Result<()> {
-        if context.creates_nodes() {
+        if self.is_wrapped {
+            Box::pin(self.run_wrapped(context, task)).await
+        } else if context.creates_nodes() {
             Box::pin(self.run_against_test_cluster(context, task)).await
         } else {
             self.run_with_env(context, task, &context.env).await
@@ -94,13 +101,49 @@ impl Cmd {
         format!("{} {}", self.program, self.args.join(" "))
     }
 
-    pub(super) fn words(&self) -> Words {
+    /// The same command as a workflow has to write it, where `{{` would begin a template.
+    pub fn with_escaped_templates(&self) -> Self {
+        let escape = |word: &String| word.replace("{{", r#"{{ "{{" }}"#);
+        Self {
+            program: escape(&self.program),
+            args: self.args.iter().map(escape).collect(),
+            ..self.clone()
+        }
+    }
+
+    pub(crate) fn words(&self) -> Words {
         let words = std::iter::once(&self.program).chain(&self.args);
         words.cloned().collect()
     }
 
-    pub(crate) fn simple_commands(&self) -> Vec<Words> {
+    pub(super) fn simple_commands(&self) -> Vec<Words> {
         split_commands(self.words())
+    }
+
+    /// The job's own log has all its output, so the record only gets the end of a failure.
+    async fn run_wrapped(&self, context: &CaseContext, task: &TaskContext<'_>) -> Result<()> {
+        let program = Program {
+            program: self.program.clone(),
+            args: self.args.clone(),
+            env: context.env.clone(),
+            ..Program::default()
+        };
+        let ended = process::run_wrapped(&program).await;
+        let exit_code = ended.code;
+        publish_notice(&context.events, WatchNotice::CommandEnded { exit_code });
+
+        let redactor = context.redactor();
+        if exit_code != 0 {
+            let mut output = OutputPublisher::new(&context.events, task.index, "", &redactor);
+            for line in &ended.last_lines {
+                output.publish(Pipe::Out, line, false);
+            }
+        }
+        check_exit(
+            &program,
+            ProcessResult::without_leftovers(ended.exit),
+            &redactor,
+        )
     }
 
     async fn run_against_test_cluster(

@@ -109,7 +109,6 @@ pub(crate) use residue::find_join_residue;
 pub use restart::{Part, Restart};
 pub(crate) use restore::Restore;
 pub use scale::Scale;
-pub(crate) use shell_words::program_name;
 pub(crate) use step_trait::RunStep;
 pub use step_trait::TaskContext;
 pub(crate) use upgrade::{Upgrade, UpgradeProcedure};

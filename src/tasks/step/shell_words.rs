@@ -113,6 +113,6 @@ impl<'a> LocalCall<'a> {
     }
 }
 
-pub(crate) fn program_name(word: &str) -> &str {
+pub(super) fn program_name(word: &str) -> &str {
     word.rsplit('/').next().unwrap_or(word)
 }

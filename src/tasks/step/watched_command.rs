@@ -252,7 +252,7 @@ impl<'a> NodeFollower<'a> {
                             }
                         }
                     }
-                    WatchEvent::Ended(_) => {}
+                    WatchEvent::Ended(_) | WatchEvent::UnseenEnded(_) => {}
                     WatchEvent::Unseen(unseen) => {
                         publish_unseen_kubeadm(&kubeadm.runner.events, node, unseen.reason);
                     }

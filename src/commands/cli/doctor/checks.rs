@@ -94,6 +94,7 @@ mod tests {
             ..EngineHost::default()
         };
         let engine = EngineInfo {
+            address: String::new(),
             name: "Docker 20.10".into(),
             api_version: "1.41".into(),
             cgroup_version: "1".into(),

@@ -1,8 +1,8 @@
 //! Everything that the result of a case depends on, as the judge has taken it from the events.
 
 use joinder_model::event::{
-    CasePlan, CheckId, ExpectationKey, Incident, IntentSource, Judgement, MissingFile, Outcome,
-    StepFailure, Verdict,
+    CasePlan, CheckId, ExpectationKey, Harm, Incident, IntentSource, Judgement, MissingFile,
+    Outcome, StepFailure, Verdict,
 };
 use joinder_model::state::ClusterState;
 use joinder_system::clock::Stamp;
@@ -82,9 +82,19 @@ pub(super) struct Finding {
 
 impl Finding {
     pub(super) fn new(verdict: InvariantVerdict, facts: &CaseFacts, state: &ClusterState) -> Self {
-        let incident = verdict.incident.as_ref();
+        let intended_by = verdict.incident.as_ref().and_then(|incident| {
+            // The deletion of a watched cluster intends an outage of all nodes, which does not excuse an earlier one.
+            let earlier_state = state
+                .before_teardown()
+                .filter(|_| incident.harm == Harm::Outage);
+            earlier_state
+                .unwrap_or(state)
+                .intents
+                .find_cover(incident)
+                .cloned()
+        });
         Self {
-            intended_by: incident.and_then(|it| state.intents.find_cover(it).cloned()),
+            intended_by,
             verdict,
             is_after_signal: facts.has_seen_signal,
             is_published: false,

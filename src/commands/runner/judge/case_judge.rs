@@ -9,7 +9,7 @@ use super::ruling::{add_advice, may_be_known_bug};
 use super::running_task::RunningTask;
 use joinder_model::event::{
     CheckId, Event, EventRecord, Evidence, Harm, INVARIANTS_TASK, INVARIANTS_TASK_INDEX, Judgement,
-    Outcome, Verdict,
+    Operation, Outcome, Verdict, WatchNotice,
 };
 use joinder_model::state::ClusterState;
 use joinder_tasks::invariant::{InvariantChecker, InvariantVerdict};
@@ -22,6 +22,8 @@ pub(super) struct Judge {
     /// By index.
     pub(super) running_tasks: BTreeMap<usize, RunningTask>,
     pub(super) facts: CaseFacts,
+    /// The last verdicts on a watched cluster that was deleted. They are only needed if another cluster takes its place in the state.
+    findings_of_deleted_cluster: Vec<Finding>,
 }
 
 impl Judge {
@@ -32,12 +34,15 @@ impl Judge {
             programs,
             running_tasks: BTreeMap::new(),
             facts: CaseFacts::default(),
+            findings_of_deleted_cluster: Vec::new(),
         }
     }
 
     /// Takes the next event, which `state` must already include. Returns the events that follow from it: what tasks intend, and
     /// violations of invariants.
     pub(super) fn apply(&mut self, entry: &EventRecord, state: &ClusterState) -> Vec<Event> {
+        self.track_watched_clusters(&entry.event, state);
+
         let mut events = Vec::new();
         for violation in self.checker.apply(entry, state) {
             events.extend(self.record_violation(violation, state));
@@ -71,10 +76,38 @@ impl Judge {
     /// The result if the case ends now.
     pub(super) fn decide_case(&self, state: &ClusterState) -> Decision {
         let mut findings = self.facts.findings.clone();
-        for verdict in self.checker.finish(state) {
-            findings.push(Finding::new(verdict, &self.facts, state));
-        }
+        findings.extend(self.list_final_findings(state));
         decide_case(&self.plan, &self.facts, &findings, state)
+    }
+
+    fn list_final_findings(&self, state: &ClusterState) -> Vec<Finding> {
+        let verdicts = self.checker.finish(state).into_iter();
+        verdicts
+            .map(|verdict| Finding::new(verdict, &self.facts, state))
+            .collect()
+    }
+
+    /// Each cluster of a job is judged by its own state.
+    fn track_watched_clusters(&mut self, event: &Event, state: &ClusterState) {
+        match event {
+            Event::OperationFinished {
+                operation: Operation::Delete,
+                ..
+            } if state.watched.is_some() => {
+                let mut findings = self.list_final_findings(state);
+                findings.retain(|finding| !finding.verdict.invariant.is_about_the_run());
+                self.findings_of_deleted_cluster = findings;
+            }
+            Event::Watched {
+                notice: WatchNotice::Attached { .. },
+            } => {
+                self.facts
+                    .findings
+                    .append(&mut self.findings_of_deleted_cluster);
+                self.checker.restart_rules();
+            }
+            _ => {}
+        }
     }
 
     fn record_fact(&mut self, event: &Event, state: &ClusterState) {

@@ -220,15 +220,13 @@ fn conclude_findings(
     for finding in findings.iter().filter(|finding| !finding.is_published) {
         let mut judgement = finding.verdict.judgement.clone();
         let is_member_damage = judgement.name != finding.verdict.invariant.check_id();
-        let is_violation = judgement.finding() == Verdict::Fail;
+        let is_violation = judgement.verdict == Verdict::Fail;
 
         match review.rule_on(FailedCheck::Cluster(finding)) {
             _ if !is_violation => {}
             Ruling::Intended => continue,
             Ruling::Known if is_member_damage => continue,
-            Ruling::Known if judgement.unenforced.is_none() => {
-                judgement.verdict = Verdict::KnownFailure;
-            }
+            Ruling::Known => judgement.verdict = Verdict::KnownFailure,
             _ => judgement = add_advice(finding, findings, review.plan, facts, state),
         }
 
@@ -256,7 +254,7 @@ fn keep_worse(kept: &mut Judgement, other: Judgement) {
 /// A rule does not know that a violation was intended, so its own words might deny that there was one.
 fn mention_intended_harm(verdicts: &mut [Judgement], violation: &Judgement) {
     for verdict in verdicts {
-        if verdict.name == violation.name && verdict.finding() == Verdict::Pass {
+        if verdict.name == violation.name && verdict.verdict == Verdict::Pass {
             verdict.actual = format!("as intended, {}", violation.actual);
             verdict.shows_intended_harm = true;
         }

@@ -192,6 +192,15 @@ impl ReplayedCase {
             return Ok(None);
         };
 
+        // Its invariants only warned, so no verdict of today is comparable.
+        if recorded
+            .watch
+            .iter()
+            .any(|watch| watch.job.is_none() && !watch.is_enforced)
+        {
+            return Ok(None);
+        }
+
         let plan = match language {
             1 => recorded
                 .has_intents
@@ -269,7 +278,7 @@ fn plan_kinder_case(recorded: &CasePlan, tasks: &[TaskPlan]) -> Plan {
             artifacts: PathBuf::new(),
         },
         invariants: match recorded.watch {
-            Some(_) => Invariants::of_watched_cluster(),
+            Some(_) => Invariants::of_kinder_workflow(),
             None => Invariants::none(),
         },
         tasks: tasks.iter().map(to_task).collect(),

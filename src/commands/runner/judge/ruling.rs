@@ -1,5 +1,7 @@
 //! What a failed check means for its case. [`CaseReview::rule_on`] decides that for all of them.
 
+use serde_json::json;
+
 use super::case_facts::{CaseFacts, Finding};
 use super::decided_task::{DecidedTask, TaskFailure};
 use super::overload;
@@ -8,6 +10,7 @@ use joinder_model::state::ClusterState;
 use joinder_tasks::expect::KnownBad;
 use joinder_tasks::invariant::InvariantVerdict;
 use joinder_tasks::plan::{Breaks, Language, Plan, Step, Task};
+use joinder_tasks::step::Cmd;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Ruling {
@@ -142,10 +145,7 @@ pub(super) fn add_advice(
 ) -> Judgement {
     let find_task = |incident: &Incident| facts.find_task_at(incident.time.end, plan);
     let mut judgement = finding.verdict.judgement.clone();
-    // kinder's files cannot have the key.
-    let incident = finding
-        .undeclared_harm()
-        .filter(|_| plan.language == Language::V2);
+    let incident = finding.undeclared_harm();
     let Some(task) = incident.and_then(find_task) else {
         return judgement;
     };
@@ -163,7 +163,7 @@ pub(super) fn add_advice(
     }
     let latest_task = facts.find_task_at(state.now, plan);
     let is_latest_task = latest_task.is_some_and(|latest| latest.index == task.index);
-    let declaration = suggest_declaration(task, is_latest_task, &in_same_task, state);
+    let declaration = suggest_declaration(task, is_latest_task, &in_same_task, plan, state);
     judgement.advice.push(declaration.advice.clone());
     judgement.declaration = Some(declaration);
 
@@ -183,6 +183,7 @@ fn suggest_declaration(
     task: &Task,
     is_latest_task: bool,
     incidents: &[&Incident],
+    plan: &Plan,
     state: &ClusterState,
 ) -> Declaration {
     // A probe cannot tell when a wrong answer began, and a read cannot tell how long after a write it was lost.
@@ -196,13 +197,39 @@ fn suggest_declaration(
     };
 
     let line = Breaks::suggest(task.breaks.as_ref(), incidents, state);
+    let condition = format!("if task {:?}{or_other} does this on purpose", task.name);
+    let advice = match (&plan.language, task.local_command()) {
+        (Language::V1 { .. }, _) => {
+            format!(
+                "{condition}, convert the file with `joinder migrate`, and give the task `{line}`"
+            )
+        }
+        (Language::V2, Some(command)) if plan.wraps_command() => format!(
+            "if the command does this on purpose, run this file instead:\n{}",
+            write_job_file(&command, &line)
+        ),
+        (Language::V2, _) => format!("{condition}, give it `{line}`"),
+    };
     Declaration {
         task_index: task.index,
-        advice: format!(
-            "if task {:?}{or_other} does this on purpose, give it `{line}`",
-            task.name
-        ),
+        advice,
     }
+}
+
+/// A workflow that runs a wrapped command, and has a further `line` for its task.
+fn write_job_file(command: &Cmd, line: &str) -> String {
+    let command = command.with_escaped_templates();
+    let (program, args) = (json!(command.program), json!(command.args));
+    let lines = [
+        "version: 2",
+        "tasks:",
+        "- name: job",
+        &format!("  cmd: {program}"),
+        &format!("  args: {args}"),
+        "  timeout: 24h",
+        &format!("  {line}"),
+    ];
+    lines.join("\n")
 }
 
 /// The task before `task`, if that declares the incident's kind of harm.

@@ -1,11 +1,13 @@
 //! Translates the responses of Docker's API into joinder's types.
 
 use std::collections::{BTreeMap, HashMap};
-use std::net::Ipv4Addr;
+use std::net::{Ipv4Addr, Ipv6Addr};
 
+use bollard::errors::Error as ApiError;
 use bollard::models::{self, EndpointSettings, PortBinding, PortMap, SystemInfo, SystemVersion};
 use jiff::Timestamp;
 use nix::sys::statfs::{self, statfs};
+use serde_json::Value;
 
 use crate::engine::api::{Container, EngineHost, Image, Network, Volume};
 use crate::engine::label::Labels;
@@ -65,6 +67,26 @@ fn local_filesystem(folder: &str) -> Option<String> {
     }
 }
 
+/// bollard refuses the whole list of containers if one has a state that Docker lacks, such as Podman's `stopped`.
+pub(super) fn accept_unknown_states(
+    error: ApiError,
+) -> Result<Vec<models::ContainerSummary>, ApiError> {
+    let ApiError::JsonDataError { contents, .. } = &error else {
+        return Err(error);
+    };
+    let Ok(mut containers) = serde_json::from_str::<Vec<serde_json::Map<_, _>>>(contents) else {
+        return Err(error);
+    };
+
+    for container in &mut containers {
+        let state = container.get("State").and_then(Value::as_str);
+        if state.is_some_and(|state| state.parse::<models::ContainerSummaryStateEnum>().is_err()) {
+            container.remove("State");
+        }
+    }
+    serde_json::from_value(Value::from(containers)).map_err(|_| error)
+}
+
 impl From<models::ContainerSummary> for Container {
     fn from(summary: models::ContainerSummary) -> Self {
         let first_name = summary.names.unwrap_or_default().into_iter().next();
@@ -81,6 +103,7 @@ impl From<models::ContainerSummary> for Container {
             // Docker's list of containers has no field for the exit code.
             exit_code: None,
             started_at: None,
+            ipv6_address: networks.as_ref().and_then(first_ipv6_address),
             address: networks.and_then(first_address),
             ports: published_ports(&summary.ports.unwrap_or_default()),
         }
@@ -116,6 +139,7 @@ impl From<models::ContainerInspectResponse> for Container {
             state: text_or_empty(state.status.as_ref()),
             exit_code: state.exit_code,
             started_at: state.started_at,
+            ipv6_address: networks.as_ref().and_then(first_ipv6_address),
             address: networks.and_then(first_address),
             ports: host_ports(configured_bindings.unwrap_or_default()),
         }
@@ -155,6 +179,12 @@ fn first_address(networks: HashMap<String, EndpointSettings>) -> Option<Ipv4Addr
     BTreeMap::from_iter(networks)
         .into_values()
         .find_map(|endpoint| configured_address(&endpoint).or_else(|| active_address(&endpoint)))
+}
+
+fn first_ipv6_address(networks: &HashMap<String, EndpointSettings>) -> Option<Ipv6Addr> {
+    BTreeMap::from_iter(networks)
+        .into_values()
+        .find_map(|endpoint| endpoint.global_ipv6_address.as_ref()?.parse().ok())
 }
 
 fn configured_address(endpoint: &EndpointSettings) -> Option<Ipv4Addr> {
@@ -229,4 +259,27 @@ fn sorted_labels(labels: Option<HashMap<String, String>>) -> Labels {
 
 pub(super) fn text_or_empty(value: Option<&impl ToString>) -> String {
     value.map(ToString::to_string).unwrap_or_default()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_unknown_state_of_one_container_does_not_hide_the_others() {
+        let refusal = |contents: &str| ApiError::JsonDataError {
+            message: "unknown variant".into(),
+            contents: contents.into(),
+            column: 0,
+        };
+        let list = r#"[{"Id": "a", "State": "stopped"}, {"Id": "b", "State": "running"}]"#;
+
+        let summaries = accept_unknown_states(refusal(list)).unwrap().into_iter();
+
+        let running: Vec<bool> = summaries
+            .map(|it| Container::from(it).is_running())
+            .collect();
+        assert_eq!(running, [false, true]);
+        assert!(accept_unknown_states(refusal(r#"[{"Id": 1}]"#)).is_err());
+    }
 }

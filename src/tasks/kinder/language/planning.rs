@@ -11,11 +11,12 @@ use crate::invariant::Invariants;
 use crate::plan::{self, ArtifactsLocation, Language, Plan, PlanOptions, PlannedFile, Step, Task};
 use crate::step::Cmd;
 use joinder_cluster::Topology;
+use joinder_model::event::JobKind;
 use joinder_model::workflow::expand::{
     RawText, ResolveOptions, TemplateValues, UnknownNames, render_template, resolve_values,
 };
 use joinder_model::workflow::file::{Problem, Problems, Sources, YamlNode, YamlValue, yaml11_key};
-use joinder_model::workflow::{ClusterSpec, DurationSpec, Load};
+use joinder_model::workflow::{ClusterSpec, DurationSpec};
 
 /// A timeout below this was surely meant to have a unit.
 const MIN_PLAUSIBLE_TIMEOUT: Duration = Duration::from_millis(1);
@@ -125,24 +126,24 @@ fn plan_decoded_file(
         explain_misread_var_name(problem, &file.vars);
     }
 
-    let mut plan = empty_plan(path, options, problems)?;
+    let watch = plan::plan_cluster_watch(&tasks, None, JobKind::KinderWorkflow, options);
+    let mut plan = empty_plan(
+        path,
+        &plan::rename_unused_nodes(options, watch.as_ref()),
+        problems,
+    )?;
     let timeout_warnings = tasks.iter().filter_map(short_timeout_warning);
     plan.topology.warnings.extend(timeout_warnings);
 
-    let mut plan = Plan {
+    Some(Plan {
         language: Language::V1 { artifacts },
         summary: file.summary,
         env,
         tasks,
+        watch,
         line_warnings: file.warnings,
         ..plan
-    };
-    plan.watch = plan::plan_cluster_watch(&plan, None, options);
-    if plan.watch.is_some() {
-        plan.load = Load::default();
-        plan.invariants = Invariants::of_watched_cluster();
-    }
-    Some(plan)
+    })
 }
 
 /// Sets the variable `ARTIFACTS` to the folder for the run's artifacts, and returns that folder.
@@ -195,12 +196,7 @@ fn empty_plan(path: &Path, options: &PlanOptions, problems: &mut Vec<Problem>) -
         file: path.display().to_string(),
         case: path.file_stem().unwrap_or_default().display().to_string(),
         topology,
-        // Both need a cluster to watch.
-        load: Load {
-            off: true,
-            ..Load::default()
-        },
-        invariants: Invariants::none(),
+        invariants: Invariants::of_kinder_workflow(),
         ..Plan::default()
     })
 }
@@ -285,6 +281,7 @@ impl TaskPlanner<'_> {
             program: program.unwrap_or_default(),
             args: args.unwrap_or_default(),
             dir,
+            is_wrapped: false,
         }
     }
 

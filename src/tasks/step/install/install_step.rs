@@ -157,6 +157,7 @@ impl Install {
             program: self.program.clone(),
             args: self.args.clone(),
             dir: self.dir.clone(),
+            is_wrapped: false,
         }
     }
 

@@ -215,6 +215,11 @@ impl Nodes {
             .insert(NodeItem::new(node, name), ProgramOutput { lines, code });
     }
 
+    /// Gives a node that joinder has not created a member that is alone in its cluster.
+    pub(crate) fn found_cluster(&self, node: &str, address: std::net::Ipv4Addr) {
+        self.with_cluster(node, |cluster| cluster.init(node, Some(address)));
+    }
+
     /// Makes all members of all clusters report that they have no leader.
     pub(crate) fn remove_leader(&self) {
         self.lock().leaderless = true;

@@ -53,7 +53,7 @@ END
 }
 
 node_name() {
-  grep -oP -- '--hostname-override=\K[^ "]+' /var/lib/kubelet/kubeadm-flags.env || hostname
+  grep -oP -- '--hostname-override=\K[^ "]+' /var/lib/kubelet/kubeadm-flags.env || uname -n
 }
 
 # Writes the kubeconfig that a TLS bootstrap would give the node $1. The bootstrap file is kept, because kubeadm deletes it.

@@ -78,7 +78,7 @@ archive_files() {
 
 save_state() {
   archive_files "$WORK/states/$1.tar"
-  hostname >"$WORK/states/$1.hostname"
+  uname -n >"$WORK/states/$1.hostname"
   if has_api_server; then
     sign_cluster_info
     read_objects >"$WORK/states/$1.json"
@@ -88,7 +88,7 @@ save_state() {
 restore_state() {
   remove_files
   tar -C / -xpf "$WORK/states/$1.tar"
-  echo "$(<"$WORK/states/$1.hostname")" >/proc/sys/kernel/hostname
+  hostname "$(<"$WORK/states/$1.hostname")"
   [ -e "$WORK/states/$1.json" ] || return 0
 
   if [[ -s $WORK/audit.log || $1 != "${restored_state-}" ]]; then

@@ -21,6 +21,11 @@ remove_files() {
   (cd / && rm -rf $WATCHED)
 }
 
+# Sets the host name. The program of this name may not start: on Ubuntu, the host's AppArmor profile for it applies in a node too.
+hostname() {
+  echo "$1" >/proc/sys/kernel/hostname
+}
+
 # Turns the node into one with the host name $1 on which kubeadm has never run.
 become_node() {
   [ ! -e /etc/kubernetes/admin.conf ] || cp /etc/kubernetes/admin.conf /srv/discovery.conf

@@ -1,0 +1,52 @@
+//! What `joinder run -- COMMAND` does differently from a run of workflows.
+
+use std::path::PathBuf;
+
+use super::{Exit, Failure, UsageError};
+use crate::runner::{ClusterOptions, LoadError, pass_offline_to_commands};
+use joinder_model::state::RunState;
+use joinder_system::env;
+use joinder_system::shell::quoted;
+use joinder_tasks::plan::{Plan, PlanOptions, plan_wrapped_command};
+use joinder_tasks::step::Cmd;
+
+pub(super) fn plan(program: &str, args: &[String], options: &PlanOptions) -> Result<Plan, Failure> {
+    if program.contains(char::is_whitespace) && !program.contains('/') {
+        let message = format!(
+            "there is no program {program:?}; to run a line of shell: joinder run -- sh -c {}",
+            quoted(program)
+        );
+        return Err(UsageError(message).into());
+    }
+
+    let command = Cmd {
+        program: program.to_owned(),
+        args: args.to_vec(),
+        ..Cmd::default()
+    };
+    let mut plan = plan_wrapped_command(&command, options).map_err(LoadError::from)?;
+    pass_offline_to_commands(options, &mut plan);
+    Ok(plan)
+}
+
+/// The job keeps its `$ARTIFACTS` to itself.
+pub(super) fn find_folder_in_job_artifacts() -> Option<PathBuf> {
+    Some(PathBuf::from(env::var("ARTIFACTS")?).join("joinder"))
+}
+
+/// The exit code of the wrapped command, if it has failed.
+pub(super) fn find_failure(run: &RunState) -> Option<Exit> {
+    let code = run
+        .cases()
+        .find_map(|case| case.watch.as_ref()?.exit_code)?;
+    (code != 0).then_some(Exit::Remote(code))
+}
+
+pub(super) fn format_repeat_command(command: &[String], options: &ClusterOptions) -> String {
+    let flags = options.flags().into_iter().flat_map(|flag| flag.words);
+    let words = flags
+        .chain(["--".to_owned()])
+        .chain(command.iter().cloned());
+    let words: Vec<String> = words.map(|word| quoted(&word)).collect();
+    format!("joinder run {}", words.join(" "))
+}

@@ -1,0 +1,224 @@
+//! `alive-at-end` for a cluster that commands delete without notice, so that only its samples can show the quorum.
+
+use std::time::Duration;
+
+use super::{Rule, RuleContext, RuleResult, Violation};
+use joinder_model::event::{Event, EventRecord, Harm};
+use joinder_model::state::{ClusterState, UnwatchedMember};
+use joinder_system::clock::{Stamp, human_duration};
+use joinder_system::time_range::TimeRange;
+
+/// Nothing is written to such a cluster at its end.
+pub(super) const REQUIREMENT: &str = "at the end, etcd has a quorum";
+
+/// A node that the engine stops ends its etcd first, and joinder's agent at most this much later.
+const TOLERANCE: Duration = Duration::from_secs(10);
+/// A running process is measured once a second.
+const MAX_MEASUREMENT_AGE: Duration = Duration::from_secs(5);
+
+#[derive(Default)]
+pub(super) struct WatchedQuorum {
+    last_quorum: Option<Sample>,
+    /// The last sample during an intended outage of the quorum.
+    last_intended_outage: Option<Stamp>,
+}
+
+#[derive(Clone, Copy)]
+struct Sample {
+    time: Stamp,
+    seq: u64,
+}
+
+impl Rule for WatchedQuorum {
+    fn check_event(
+        &mut self,
+        record: &EventRecord,
+        context: &RuleContext,
+    ) -> Result<(), Violation> {
+        let (state, time) = (context.state, record.time);
+        if !matches!(record.event, Event::EtcdSampled { .. }) {
+            return Ok(());
+        }
+
+        if state.do_samples_show_quorum() {
+            self.last_quorum = Some(Sample {
+                time,
+                seq: record.seq,
+            });
+        } else if state.was_quorum_kept_down_at(time) && !has_removed_node(state) {
+            self.last_intended_outage = Some(time);
+        }
+        Ok(())
+    }
+
+    fn final_result(&self, context: &RuleContext) -> RuleResult {
+        let state = context.state.before_teardown().unwrap_or(context.state);
+        let Some(last_quorum) = self.last_quorum else {
+            return context.result_if_etcd_gave_no_evidence("no voter named a leader");
+        };
+        let is_recent = |time| state.now.since(time) <= state.extend_for_slow_machine(TOLERANCE);
+
+        if is_recent(last_quorum.time) {
+            let actual = format!(
+                "etcd had a quorum at {}",
+                state.format_time(last_quorum.time)
+            );
+            RuleResult::held(actual, [last_quorum.seq])
+        } else if state.was_quorum_kept_down_at(state.now)
+            || self.last_intended_outage.is_some_and(is_recent)
+        {
+            RuleResult::NotApplicable("the job intends the outage of etcd's quorum".into())
+        } else {
+            judge_lost_quorum(last_quorum, state, context)
+        }
+    }
+}
+
+/// The removal of the nodes intends their outage, but only from then on.
+fn has_removed_node(state: &ClusterState) -> bool {
+    state
+        .voter_nodes()
+        .iter()
+        .any(|node| state.is_node_gone(node))
+}
+
+fn judge_lost_quorum(
+    last_quorum: Sample,
+    state: &ClusterState,
+    context: &RuleContext,
+) -> RuleResult {
+    let outage = TimeRange::new(last_quorum.time, state.now);
+    let mut actual = format!(
+        "etcd lost its quorum at {}, and had none {} later, when the cluster ended",
+        state.format_time(outage.start),
+        human_duration(outage.duration())
+    );
+
+    // A busy machine can keep a member from responding, but does not end its process.
+    let ended = list_voters_without_process(state);
+    if state.has_quorum_without(ended.len())
+        && let Some(doubt) = find_doubt(state, outage)
+    {
+        return RuleResult::Inconclusive(format!("{actual}; but {doubt}"));
+    }
+
+    let mut nodes = state.silent_voter_nodes();
+    if state.has_quorum_without(nodes.len()) {
+        // Enough voters respond, so they are cut off from each other.
+        nodes = state.voter_nodes().into_iter().collect();
+    } else {
+        actual = format!("{actual}\nno response from etcd on {}", nodes.join(", "));
+    }
+    nodes.retain(|node| !state.is_kept_down(node));
+
+    let violation = Violation::new(actual.replace('\n', ": "), [last_quorum.seq])
+        .involving(&nodes)
+        .showing(Harm::Outage, TimeRange::new(outage.start, outage.start))
+        .with_sentence(actual);
+    RuleResult::Violated(violation.possibly_intended(context))
+}
+
+fn list_voters_without_process(state: &ClusterState) -> Vec<String> {
+    let running = |component| {
+        (state.measurements).nodes_running_before(component, state.now, MAX_MEASUREMENT_AGE)
+    };
+    let (measured_nodes, nodes_with_etcd) = (running("node"), running("etcd"));
+
+    let mut nodes = state.silent_voter_nodes();
+    nodes.retain(|node| {
+        state.is_kept_down(node)
+            || (measured_nodes.contains(node) && !nodes_with_etcd.contains(node))
+    });
+    nodes
+}
+
+fn find_doubt(state: &ClusterState, outage: TimeRange) -> Option<String> {
+    if let Some(UnwatchedMember { node, reason }) = state.unwatched_member() {
+        return Some(format!("{node} was not watched until the end: {reason}"));
+    }
+    if let Some(silence) = state.find_silent_sampler(outage) {
+        return Some(silence.describe(state));
+    }
+    Some(state.measurements.detect_busy_machine(outage)?.description)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::invariant::Invariant;
+    use crate::invariant::event_fixture::{EventFixture, node_name};
+    use joinder_model::event::{IntentSource, NodeChange, Operation, Verdict};
+
+    fn healthy() -> EventFixture {
+        let events = EventFixture::attached("v1.36.3", 3).all_follow(7, 1);
+        events.sample_for(5)
+    }
+
+    fn without_quorum(seconds: u64) -> EventFixture {
+        let events = healthy().does_not_answer(2).does_not_answer(3);
+        events.repeat_samples(seconds)
+    }
+
+    fn stop_node(events: EventFixture, node: u64) -> EventFixture {
+        let intent =
+            IntentSource::Engine.begin(vec![node_name(node)], &Harm::OF_STOP, events.now());
+        events.publish(intent)
+    }
+
+    /// One node after the other, as kinder does.
+    fn delete_cluster(mut events: EventFixture) -> EventFixture {
+        for node in 1..=3 {
+            let removal = Event::NodeChanged {
+                node: node_name(node),
+                change: NodeChange::Removed,
+            };
+            events = stop_node(events, node).publish(removal).wait_ms(8_000);
+        }
+        events.publish_operation(1, Operation::Delete)
+    }
+
+    fn verdict(events: EventFixture) -> Verdict {
+        events.judge_watched(Invariant::AliveAtEnd, false).verdict
+    }
+
+    #[test]
+    fn a_quorum_that_stays_lost_fails_whether_or_not_the_cluster_is_deleted() {
+        assert_eq!(verdict(without_quorum(30)), Verdict::Fail);
+        assert_eq!(verdict(delete_cluster(without_quorum(30))), Verdict::Fail);
+    }
+
+    #[test]
+    fn a_quorum_may_come_back_and_may_end_with_its_cluster() {
+        for events in [
+            without_quorum(30).sample_for(1),
+            healthy().does_not_answer(3).repeat_samples(30),
+            delete_cluster(healthy()),
+            delete_cluster(without_quorum(3)),
+        ] {
+            assert_eq!(verdict(events), Verdict::Pass);
+        }
+    }
+
+    #[test]
+    fn an_outage_must_be_intended_for_enough_nodes() {
+        let one_stopped = stop_node(without_quorum(0), 2);
+        let both_stopped = stop_node(one_stopped.clone(), 3);
+
+        assert_eq!(verdict(one_stopped.repeat_samples(30)), Verdict::Fail);
+        assert_eq!(
+            verdict(both_stopped.repeat_samples(30)),
+            Verdict::NotApplicable
+        );
+    }
+
+    #[test]
+    fn samples_that_stop_show_no_loss() {
+        let events = healthy().wait_ms(30_000).starts_task(2);
+
+        assert!(
+            events
+                .judge_watched(Invariant::AliveAtEnd, false)
+                .lacks_evidence
+        );
+    }
+}

@@ -1,0 +1,165 @@
+//! `joinder run -- COMMAND` for jobs that create no cluster.
+
+use std::fs;
+use std::io::{BufRead, BufReader, Read, Write};
+use std::process::{Command, Stdio};
+
+use nix::sys::signal::{Signal, kill};
+use nix::unistd::Pid;
+use serde_json::json;
+
+use crate::assertions::assert_contains;
+use crate::mock_engine::Machine;
+use crate::support::{assert_exit_code, stderr_of, stdout_of};
+
+const INCONCLUSIVE: i32 = 102;
+
+fn machine() -> Machine {
+    Machine::new(json!({"OSType": "linux", "Architecture": std::env::consts::ARCH}))
+}
+
+fn wrap(machine: &Machine, script: &str) -> Command {
+    let path = [("PATH", "/usr/bin:/bin")];
+    machine.command(&["run", "--", "sh", "-c", script], &path)
+}
+
+#[test]
+fn a_failure_keeps_the_exit_code_that_a_shell_would_give() {
+    let machine = machine();
+    machine.write("no-program", "#!/no/interpreter\n");
+
+    for (script, code) in [("exit 1", 1), ("exit 102", 102), ("kill -KILL $$", 137)] {
+        assert_exit_code(&wrap(&machine, script).output().unwrap(), code);
+    }
+    for program in ["./missing.sh", "./no-program"] {
+        let (code, output) = machine.joinder(&["run", "--", program], &[]);
+        assert_eq!(code, Some(127), "{output}");
+        assert_contains(&output, program);
+    }
+}
+
+#[test]
+fn a_job_without_a_cluster_is_inconclusive_and_the_engine_is_named() {
+    let machine = machine();
+
+    let output = wrap(&machine, "true").output().unwrap();
+
+    assert_exit_code(&output, INCONCLUSIVE);
+    assert_contains(
+        &stderr_of(&output),
+        "no process of the job has created a cluster",
+    );
+    assert_contains(&stderr_of(&output), "engine.sock");
+}
+
+#[test]
+fn a_job_that_uses_another_engine_is_told_so() {
+    let machine = machine();
+    machine.write("podman", "#!/bin/sh\nsleep 2\n");
+    let script =
+        "./podman run --label io.x-k8s.kind.cluster=$0 --label io.x-k8s.kind.role=control-plane";
+
+    let output = wrap(&machine, script).arg("e2e").output().unwrap();
+
+    assert_exit_code(&output, INCONCLUSIVE);
+    assert_contains(
+        &stderr_of(&output),
+        r#"called podman to create the cluster "e2e""#,
+    );
+}
+
+#[test]
+fn the_job_has_the_input_and_both_streams_and_only_its_secrets_are_changed() {
+    let machine = machine();
+    let script = "cat; echo --token abcdef.0123456789abcdef; echo warning >&2";
+    let mut joinder = wrap(&machine, script)
+        .stdin(Stdio::piped())
+        .stdout(Stdio::piped())
+        .stderr(Stdio::piped())
+        .spawn()
+        .unwrap();
+
+    let input = joinder.stdin.as_mut().unwrap();
+    input.write_all(b"{{ input }}\r\n").unwrap();
+    let output = joinder.wait_with_output().unwrap();
+
+    assert_eq!(stdout_of(&output), "{{ input }}\r\n--token [redacted]\n");
+    assert!(stderr_of(&output).starts_with("warning\n"), "{output:?}");
+}
+
+#[test]
+fn a_signal_reaches_the_job_whose_clean_up_is_awaited() {
+    for signal in [Signal::SIGINT, Signal::SIGTERM, Signal::SIGHUP] {
+        let machine = machine();
+        let script = "trap 'sleep 1; echo cleaned; exit 7' INT TERM HUP; echo ready; while :; do sleep 0.1; done";
+        let mut command = Command::new("setsid");
+        let joinder = wrap(&machine, script);
+        // In a session of its own, joinder has no terminal, wherever the tests run.
+        command
+            .arg(joinder.get_program())
+            .args(joinder.get_args())
+            .env_clear()
+            .envs(
+                joinder
+                    .get_envs()
+                    .filter_map(|(name, value)| Some((name, value?))),
+            )
+            .current_dir(machine.home.path());
+        let mut joinder = command
+            .stdout(Stdio::piped())
+            .stderr(Stdio::null())
+            .spawn()
+            .unwrap();
+
+        let mut stdout = BufReader::new(joinder.stdout.take().unwrap());
+        let mut text = String::new();
+        stdout.read_line(&mut text).unwrap();
+        kill(Pid::from_raw(joinder.id().cast_signed()), signal).unwrap();
+        stdout.read_to_string(&mut text).unwrap();
+
+        assert_eq!(text, "ready\ncleaned\n", "{signal}");
+        assert_eq!(joinder.wait().unwrap().code(), Some(7), "{signal}");
+    }
+}
+
+#[test]
+fn the_job_keeps_its_artifacts_and_may_empty_them() {
+    for first in ["true", r#"rm -rf "$ARTIFACTS"; mkdir "$ARTIFACTS""#] {
+        let machine = machine();
+        let artifacts = machine.home.path().join("out");
+        let script = format!(r#"{first}; echo own >"$ARTIFACTS/junit_runner.xml""#);
+
+        let output = wrap(&machine, &script)
+            .env("ARTIFACTS", &artifacts)
+            .output()
+            .unwrap();
+
+        assert_exit_code(&output, INCONCLUSIVE);
+        let read = |name| fs::read_to_string(artifacts.join(name)).unwrap();
+        assert_eq!(fs::read_dir(&artifacts).unwrap().count(), 2);
+        assert_eq!(read("junit_runner.xml"), "own\n");
+        assert_contains(&read("joinder/report.html"), "<html");
+        let (_, report) = machine.joinder(&["report", "out/joinder"], &[]);
+        assert_contains(&report, "exit code 102");
+    }
+}
+
+#[test]
+fn a_command_in_the_wrong_place_is_answered_with_the_right_line() {
+    let machine = machine();
+    machine.write("e2e.sh", "#!/bin/sh\nkind create cluster\n");
+
+    for (args, advice) in [
+        (&["run", "e2e.sh"][..], "joinder run -- ./e2e.sh"),
+        (
+            &["run", "--", "make e2e"],
+            "joinder run -- sh -c 'make e2e'",
+        ),
+        (&["run", "--repeat", "2", "--", "./e2e.sh"], "--repeat"),
+    ] {
+        let (code, output) = machine.joinder(args, &[]);
+
+        assert!(matches!(code, Some(2 | 3)), "{output}");
+        assert_contains(&output, advice);
+    }
+}
