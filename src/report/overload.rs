@@ -16,6 +16,9 @@ const WATCHED_CLUSTER_ADVICE: &str = "run fewer jobs on this machine, or give th
 
 /// What was measured, what it means for the result, and what to do.
 pub(crate) fn describe_overload(case: &Case) -> Option<Vec<String>> {
+    if case.watch.iter().any(|watch| !watch.plan.is_enforced) {
+        return None;
+    }
     let advice = if case.watch.is_some() {
         WATCHED_CLUSTER_ADVICE
     } else if case.starvation.has_quota() {

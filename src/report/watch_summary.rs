@@ -26,7 +26,8 @@ pub(crate) fn describe_watch(case: &Case) -> Vec<String> {
     // By default joinder is not meant to record kubeadm.
     let nodes = watch.nodes_with_unrecorded_kubeadm.iter();
     let nodes: Vec<&str> = nodes.map(|node| case.short_node_name(node)).collect();
-    if watch.plan.is_enforced && !nodes.is_empty() {
+    let is_old_record = watch.plan.job.is_none();
+    if (watch.plan.is_enforced || is_old_record) && !nodes.is_empty() {
         lines.push(format!(
             "a kubeadm was not recorded on {}",
             nodes.join(", ")
@@ -72,10 +73,7 @@ fn describe_gaps(watch: &WatchRecord, case: &Case) -> Vec<String> {
 
     let groups = lacking.chunk_by(|left, right| left.actual == right.actual);
     let lines = groups.map(|group| {
-        let names: Vec<String> = group
-            .iter()
-            .map(|it| it.name.workflow_name().to_string())
-            .collect();
+        let names: Vec<String> = group.iter().map(|it| it.name.workflow_name()).collect();
         let reason = case.strip_cluster_name(&group[0].actual);
         format!("not judged: {}, because {reason}", names.join(", "))
     });

@@ -29,7 +29,8 @@ impl CaughtSignal {
 pub struct SignalHandlers {
     interrupt: Signal,
     terminate: Signal,
-    hangup: Signal,
+    /// `None` under `nohup`.
+    hangup: Option<Signal>,
 }
 
 impl SignalHandlers {
@@ -38,7 +39,9 @@ impl SignalHandlers {
         Ok(Self {
             interrupt: signal(SignalKind::interrupt())?,
             terminate: signal(SignalKind::terminate())?,
-            hangup: signal(SignalKind::hangup())?,
+            hangup: (!is_hangup_ignored())
+                .then(|| signal(SignalKind::hangup()))
+                .transpose()?,
         })
     }
 
@@ -68,9 +71,15 @@ impl SignalHandlers {
         tokio::select! {
             _ = self.interrupt.recv() => SignalKind::interrupt(),
             _ = self.terminate.recv() => SignalKind::terminate(),
-            _ = self.hangup.recv() => SignalKind::hangup(),
+            Some(()) = async { self.hangup.as_mut()?.recv().await } => SignalKind::hangup(),
         }
     }
+}
+
+/// Whether joinder was started with `nohup`. A handler would end that, also for the programs that joinder starts.
+pub(crate) fn is_hangup_ignored() -> bool {
+    let status = procfs::process::Process::myself().and_then(|process| process.status());
+    status.is_ok_and(|status| status.sigign & (1 << (SignalKind::hangup().as_raw_value() - 1)) != 0)
 }
 
 /// Requests the next level after the soft stop: first `hard`, and if that was requested already, `after_hard`.

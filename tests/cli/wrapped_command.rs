@@ -23,6 +23,19 @@ fn wrap(machine: &Machine, script: &str) -> Command {
     machine.command(&["run", "--", "sh", "-c", script], &path)
 }
 
+fn launch(launcher: &[&str], joinder: &Command) -> Command {
+    let variables = joinder.get_envs();
+    let mut command = Command::new(launcher[0]);
+    command
+        .args(&launcher[1..])
+        .arg(joinder.get_program())
+        .args(joinder.get_args())
+        .env_clear()
+        .envs(variables.filter_map(|(name, value)| Some((name, value?))))
+        .current_dir(joinder.get_current_dir().expect("a directory"));
+    command
+}
+
 #[test]
 fn a_failure_keeps_the_exit_code_that_a_shell_would_give() {
     let machine = machine();
@@ -92,19 +105,9 @@ fn a_signal_reaches_the_job_whose_clean_up_is_awaited() {
     for signal in [Signal::SIGINT, Signal::SIGTERM, Signal::SIGHUP] {
         let machine = machine();
         let script = "trap 'sleep 1; echo cleaned; exit 7' INT TERM HUP; echo ready; while :; do sleep 0.1; done";
-        let mut command = Command::new("setsid");
-        let joinder = wrap(&machine, script);
         // In a session of its own, joinder has no terminal, wherever the tests run.
-        command
-            .arg(joinder.get_program())
-            .args(joinder.get_args())
-            .env_clear()
-            .envs(
-                joinder
-                    .get_envs()
-                    .filter_map(|(name, value)| Some((name, value?))),
-            )
-            .current_dir(machine.home.path());
+        let launcher = ["setsid", "env", "--default-signal"];
+        let mut command = launch(&launcher, &wrap(&machine, script));
         let mut joinder = command
             .stdout(Stdio::piped())
             .stderr(Stdio::null())
@@ -120,6 +123,46 @@ fn a_signal_reaches_the_job_whose_clean_up_is_awaited() {
         assert_eq!(text, "ready\ncleaned\n", "{signal}");
         assert_eq!(joinder.wait().unwrap().code(), Some(7), "{signal}");
     }
+}
+
+#[test]
+fn a_job_under_nohup_outlives_its_terminal() {
+    let machine = machine();
+    let script = "kill -HUP $PPID $$; sleep 1; exit 7";
+
+    let output = launch(&["nohup"], &wrap(&machine, script)).output();
+
+    assert_exit_code(&output.unwrap(), 7);
+}
+
+#[test]
+fn githubs_runner_learns_the_secrets_that_the_job_wants_masked() {
+    let machine = machine();
+    let script = "a=abcdef b=Xk9Tail; echo ::add-mask::$a.0123456789abcdef; echo ::add-mask::${b}9w0rd; echo ${b}9w0rd; exit 1";
+
+    let output = wrap(&machine, script)
+        .env("GITHUB_ACTIONS", "true")
+        .output()
+        .unwrap();
+
+    let expected = "::add-mask::abcdef.0123456789abcdef\n::add-mask::Xk9Tail9w0rd\n[redacted]\n";
+    assert!(stdout_of(&output).starts_with(expected), "{output:?}");
+    assert!(!stderr_of(&output).contains("Xk9Tail9w0rd"), "{output:?}");
+}
+
+#[test]
+fn a_workflow_of_kinder_inside_the_job_leaves_its_clusters_to_the_outer_run() {
+    let machine = machine();
+    machine.write("docker", "#!/bin/sh\nsleep 2\n");
+    machine.write(
+        "w.yaml",
+        "{version: 1, tasks: [{name: a, cmd: ./docker, args: [run, --label, io.x-k8s.kind.cluster=inner, --label, io.x-k8s.kind.role=worker]}]}",
+    );
+
+    let mut command = wrap(&machine, r#""$0" test workflow w.yaml out"#);
+    let output = command.arg(env!("CARGO_BIN_EXE_joinder")).output().unwrap();
+
+    assert_contains(&stderr_of(&output), r#"to create the cluster "inner""#);
 }
 
 #[test]
@@ -155,6 +198,7 @@ fn a_command_in_the_wrong_place_is_answered_with_the_right_line() {
             &["run", "--", "make e2e"],
             "joinder run -- sh -c 'make e2e'",
         ),
+        (&["run", "--name", "a_b", "--", "true"], "leave --name out"),
         (&["run", "--repeat", "2", "--", "./e2e.sh"], "--repeat"),
     ] {
         let (code, output) = machine.joinder(args, &[]);

@@ -72,7 +72,10 @@ async fn remove_node(rig: &Rig, node: &str) {
 }
 
 fn plan_without_name() -> Plan {
-    let mut plan = plan_that_watches(false);
+    without_name(plan_that_watches(false))
+}
+
+fn without_name(mut plan: Plan) -> Plan {
     plan.watch.as_mut().expect("a watch").cluster = None;
     plan
 }
@@ -189,6 +192,56 @@ async fn another_job_may_use_the_name_of_a_deleted_cluster() {
 
     assert_eq!(watched_nodes(&run), ["reused-control-plane1"]);
     assert_untouched(&rig, "reused-control-plane2");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_later_claim_of_its_name_does_not_take_another_jobs_cluster() {
+    let rig = rig_with_kinds_network().await;
+
+    let run = run_while(&rig, &plan_without_name(), async {
+        create_cluster_by_process(&rig, "shared", 1, Some("another")).await;
+        let mut client_of_other_engine = start_engine_client("shared", None);
+        sleep(Duration::from_secs(5)).await;
+        client_of_other_engine.wait().expect("ended");
+    })
+    .await;
+
+    assert_eq!(watched_nodes(&run), [""; 0]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_job_may_try_again_after_a_cluster_without_etcd() {
+    let rig = rig_with_kinds_network().await;
+
+    let run = run_while(&rig, &plan_that_watches(false), async {
+        create_container(&rig, "mine", "control-plane", 1).await;
+        sleep(Duration::from_secs(5)).await;
+        remove_node(&rig, "mine-control-plane1").await;
+        create_node(&rig, "mine", 2).await;
+    })
+    .await;
+
+    assert_eq!(run.exit_code(), 0);
+    assert_contains(
+        &run.judgement("I1 one-cluster").actual,
+        "in an earlier cluster",
+    );
+}
+
+#[tokio::test(start_paused = true)]
+async fn expectations_are_not_judged_by_the_cluster_that_another_one_overlaps() {
+    let rig = rig_with_kinds_network().await;
+    let plan = plan(
+        "{version: 2, cluster: {name: a}, tasks: [{name: job, wait: {time: 1m}, expect: {members: {voters: 1}}}]}",
+    );
+
+    let run = run_while(&rig, &without_name(plan), async {
+        create_cluster_by_process(&rig, "management", 1, None).await;
+        create_cluster_by_process(&rig, "workload", 2, None).await;
+    })
+    .await;
+
+    assert_eq!(run.judgement("members").verdict, Verdict::Inconclusive);
 }
 
 #[tokio::test(start_paused = true)]

@@ -127,7 +127,7 @@ impl<'a> KubeadmWatch<'a> {
                 }
                 CallResult::UnseenKubeadm { unseen } => on_event(WatchEvent::Unseen(unseen)),
                 CallResult::UnseenKubeadmEnded { unseen } => {
-                    on_event(WatchEvent::UnseenEnded(unseen))
+                    on_event(WatchEvent::UnseenEnded(unseen));
                 }
                 _ => return Ok(()),
             }

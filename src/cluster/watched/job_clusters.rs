@@ -33,6 +33,8 @@ pub(super) struct JobClusters {
     processes: RefCell<JobProcesses>,
     /// When the job was last seen to start a node of each cluster.
     claims: RefCell<BTreeMap<String, Instant>>,
+    /// When each container was first asked about, by ID.
+    first_sightings: RefCell<BTreeMap<String, Instant>>,
     last_start: RefCell<Option<NodeStart>>,
 }
 
@@ -42,6 +44,7 @@ impl JobClusters {
             name,
             processes: RefCell::new(processes),
             claims: RefCell::default(),
+            first_sightings: RefCell::default(),
             last_start: RefCell::default(),
         }
     }
@@ -60,10 +63,17 @@ impl JobClusters {
 
     /// Whether a new container of this cluster is the job's.
     pub(super) fn owns(&self, container: &Container, cluster: &str) -> bool {
-        match &self.name {
-            Some(name) => name == cluster,
-            None => self.claims.borrow().contains_key(cluster) || self.has_created(container),
+        if let Some(name) = &self.name {
+            return name == cluster;
         }
+
+        // A later claim of the same name is about another cluster, such as one on another engine.
+        let mut sightings = self.first_sightings.borrow_mut();
+        let first_seen = sightings
+            .entry(container.id.clone())
+            .or_insert_with(Instant::now);
+        first_seen.elapsed() < CLAIM_LIFETIME
+            && (self.claims.borrow().contains_key(cluster) || self.has_created(container))
     }
 
     /// To be called after each container of a list was considered, with the time at which the list was requested.

@@ -13,5 +13,5 @@ mod watcher;
 
 pub use cluster::WatchSettings;
 pub use log_follower::LogQuery;
-pub use notices::{publish_notice, publish_watch_failure};
+pub use notices::publish_notice;
 pub use watcher::ClusterWatcher;

@@ -8,7 +8,7 @@ pub fn publish_notice(events: &Bus, notice: WatchNotice) {
 }
 
 /// Reports that joinder does not see some or all of the cluster.
-pub fn publish_watch_failure(events: &Bus, reason: String) {
+pub(super) fn publish_watch_failure(events: &Bus, reason: String) {
     events.warn(&reason);
     publish_notice(events, WatchNotice::Failed { reason });
 }

@@ -118,7 +118,7 @@ impl<'a> ClusterWatcher<'a> {
                 )
             }
             (None, None) if self.settings.plan.requires_cluster() => format!(
-                "no process of the job has created a cluster on the engine at {engine}; if a container or a daemon does that for the job, pass the cluster's name with --name"
+                "no process of the job has created a cluster on the engine at {engine}; if a container or a daemon does that for the job, pass the cluster's name with --name. A `joinder run` inside the job judges its clusters itself, and needs no wrapping"
             ),
             (None, None) => "no command has created a cluster".to_owned(),
         }

@@ -9,7 +9,7 @@ use super::starvation::record_starvation_during;
 use joinder_cluster::observe::LoadSettings;
 use joinder_cluster::watched::{ClusterWatcher, WatchSettings, publish_notice};
 use joinder_containers::engine::{ContainerEngine, EngineError};
-use joinder_model::event::{ClusterWatch, WatchNotice};
+use joinder_model::event::{ClusterWatch, JobKind, WatchNotice};
 use joinder_model::state::Bus;
 use joinder_system::env;
 use joinder_system::process::JobProcesses;
@@ -25,6 +25,8 @@ const LEAVE_TIMEOUT: Duration = Duration::from_mins(1);
 enum StartError {
     #[error("the container engine cannot be reached; `joinder doctor` says why")]
     NoEngine,
+    #[error("the joinder that has started this one watches the cluster")]
+    LeftToOuterRun,
     #[error("the container engine does not respond")]
     TimedOut,
     #[error(transparent)]
@@ -73,12 +75,7 @@ impl WatchContext<'_> {
         let engine = watch.engine;
         let tasks = run_tasks(Some(watch.job_variable.clone()));
         let work = Box::pin(self.run_with_watch(watch, tasks));
-        // Overload makes timeouts inconclusive, which by default must not change the exit code of a job.
-        if plan.is_enforced {
-            record_starvation_during(self.events, engine, work).await
-        } else {
-            work.await
-        }
+        record_starvation_during(self.events, engine, work).await
     }
 
     fn choose_settings<'p>(&self, plan: &'p ClusterWatch) -> WatchSettings<'p> {
@@ -102,6 +99,14 @@ impl WatchContext<'_> {
         &'w self,
         settings: &'w WatchSettings<'w>,
     ) -> Result<StartedWatch<'w>, StartError> {
+        // A node can have only one watcher. Any other workflow may expect or intend more than the outer run knows.
+        let ClusterWatch {
+            job, is_enforced, ..
+        } = settings.plan;
+        if *job == Some(JobKind::KinderWorkflow) && !is_enforced && JobProcesses::is_inside_job() {
+            return Err(StartError::LeftToOuterRun);
+        }
+
         let engine = self.engine.ok_or(StartError::NoEngine)?;
         let processes = JobProcesses::new()?;
         Ok(StartedWatch {

@@ -8,7 +8,7 @@ use std::time::Duration;
 use super::{ClusterState, OperationRecord};
 use crate::event::upstream::etcd::quorum;
 use crate::event::upstream::kubeadm_args::KubeadmArgs;
-use crate::event::{Event, FinalRead, LogChange, Member, NodeChange, Operation, WatchNotice};
+use crate::event::{Event, FinalRead, LogChange, Member, NodeChange, Operation, Role, WatchNotice};
 use joinder_system::clock::Stamp;
 
 /// kinder removes one node after the other, within this time each.
@@ -20,6 +20,8 @@ pub struct WatchedClusterState {
     pub kubernetes: String,
     /// When the job's previous cluster was deleted.
     pub previous_cluster_ended: Option<Stamp>,
+    /// When the job last created a cluster that is not watched, because this one existed.
+    pub last_overlap: Option<Stamp>,
     /// Why a node is not watched.
     pub failure: Option<String>,
     pub last_read_back: Option<Arc<FinalRead>>,
@@ -155,6 +157,7 @@ impl ClusterState {
                 component,
                 change,
             } => watched.apply_log_change(node, component, change, self.now),
+            WatchNotice::Overlapping { .. } => watched.last_overlap = Some(self.now),
             WatchNotice::Failed { reason } => watched.failure = Some(reason.clone()),
             WatchNotice::UnrecordedKubeadmEnded {
                 node,
@@ -166,7 +169,8 @@ impl ClusterState {
     }
 
     fn record_time_of_setup(&mut self, node: &str, args: &KubeadmArgs<'_>, began: Stamp) {
-        if let Some(operation) = args.setup().filter(|_| args.runs_all_essential_phases()) {
+        let is_set_up = args.runs_all_essential_phases() && !self.lacks_its_voter(node);
+        if let Some(operation) = args.setup().filter(|_| is_set_up) {
             let duration = self.now.since(began);
             self.node_mut(node).operations.push(OperationRecord {
                 operation,
@@ -174,6 +178,18 @@ impl ClusterState {
                 duration,
             });
         }
+    }
+
+    /// The exit code of a kubeadm that was not recorded is unknown, but this shows that it has failed.
+    fn lacks_its_voter(&self, node: &str) -> bool {
+        let role_of = |name: &str| self.nodes.get(name).and_then(|it| it.role);
+        let is_stacked = !self
+            .nodes
+            .keys()
+            .any(|name| matches!(role_of(name), Some(Role::Etcd | Role::EtcdHost)));
+        is_stacked
+            && role_of(node) == Some(Role::ControlPlane)
+            && !self.voter_nodes().contains(node)
     }
 
     fn track_loss_of_node(&mut self, node: &str) {

@@ -170,6 +170,10 @@ fn add_declarations(account: &mut Account, failures: &[Failure<'_>]) {
             None => account.next.push(advice.clone()),
         }
     }
+
+    // The advice for a wrapped command ends with a file.
+    let lines = account.next.iter().flat_map(|advice| advice.lines());
+    account.next = lines.map(str::to_owned).collect();
 }
 
 /// Returns the account with the most detailed events that fit on the screen.

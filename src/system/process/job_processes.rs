@@ -30,6 +30,11 @@ impl JobProcesses {
         })
     }
 
+    /// Whether this process belongs to a job that another joinder watches.
+    pub fn is_inside_job() -> bool {
+        crate::env::var(MARK_VARIABLE).is_some()
+    }
+
     /// The job's commands must get this variable.
     pub fn variable(&self) -> (String, String) {
         (MARK_VARIABLE.to_owned(), self.mark.clone())

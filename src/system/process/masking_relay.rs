@@ -7,7 +7,8 @@ use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::time::{Instant, sleep_until};
 use tokio_util::sync::CancellationToken;
 
-use crate::secret::{LineRedactor, Redactor, mask};
+use crate::env;
+use crate::secret::{LineRedactor, Redactor, mask, remember};
 
 /// All that a pipe holds.
 const CHUNK_BYTES: usize = 64 << 10;
@@ -15,6 +16,8 @@ const CHUNK_BYTES: usize = 64 << 10;
 const MAX_LINE_BYTES: usize = 1 << 20;
 /// After this time, a line without an end is taken for a prompt or a progress bar.
 const UNFINISHED_LINE_DELAY: Duration = Duration::from_millis(50);
+/// GitHub's runner takes such a line out of the log, and masks its value in all later steps.
+const GITHUB_MASK_COMMAND: &str = "::add-mask::";
 const KEPT_LINES: usize = 20;
 const MAX_KEPT_LINE_BYTES: usize = 1_000;
 
@@ -64,6 +67,7 @@ struct MaskedStream<'a> {
     /// What was passed on for it.
     shown: Vec<u8>,
     last_lines: VecDeque<String>,
+    is_on_github: bool,
 }
 
 impl<'a> MaskedStream<'a> {
@@ -73,6 +77,7 @@ impl<'a> MaskedStream<'a> {
             line: Vec::new(),
             shown: Vec::new(),
             last_lines: VecDeque::new(),
+            is_on_github: env::var("GITHUB_ACTIONS").as_deref() == Some("true"),
         }
     }
 
@@ -101,8 +106,14 @@ impl<'a> MaskedStream<'a> {
 
     fn end_line(&mut self) -> Vec<u8> {
         let line = std::mem::take(&mut self.line);
-        let masked = mask_line(&line, &mut self.redactor);
-        self.keep_if_short(&masked);
+        let masked = if self.is_mask_command(&line) {
+            remember(String::from_utf8_lossy(&line[GITHUB_MASK_COMMAND.len()..]).trim());
+            line
+        } else {
+            let masked = mask_line(&line, &mut self.redactor);
+            self.keep_if_short(&masked);
+            masked
+        };
 
         let output = self.without_shown_part(&masked).to_vec();
         self.shown.clear();
@@ -111,6 +122,9 @@ impl<'a> MaskedStream<'a> {
 
     /// Returns what can be passed on already of the line without an end.
     fn take_unfinished_line(&mut self) -> Vec<u8> {
+        if self.is_mask_command(&self.line) {
+            return Vec::new();
+        }
         let safe_part = &self.line[..find_end_of_safe_part(&self.line)];
         let masked = mask_line(safe_part, &mut self.redactor.clone());
 
@@ -119,6 +133,10 @@ impl<'a> MaskedStream<'a> {
             self.shown = masked;
         }
         output
+    }
+
+    fn is_mask_command(&self, line: &[u8]) -> bool {
+        self.is_on_github && line.starts_with(GITHUB_MASK_COMMAND.as_bytes())
     }
 
     fn without_shown_part<'m>(&self, masked: &'m [u8]) -> &'m [u8] {
@@ -152,14 +170,14 @@ fn mask_line(line: &[u8], redactor: &mut LineRedactor<'_>) -> Vec<u8> {
     }
 }
 
-/// The last word may be the beginning of a secret, unless it ends a prompt or has only marks such as the dots of a test runner.
+/// The last word may be the beginning of a secret, unless it ends a prompt, ends in the dots of a wait, or has only marks.
 fn find_end_of_safe_part(line: &[u8]) -> usize {
     let last_space = line.iter().rposition(u8::is_ascii_whitespace);
     let word_start = last_space.map_or(0, |index| index + 1);
     let word = &line[word_start..];
 
     let ends_prompt = word.last().is_some_and(|byte| b":?>]".contains(byte));
-    if ends_prompt || !word.iter().any(u8::is_ascii_alphanumeric) {
+    if ends_prompt || word.ends_with(b"..") || !word.iter().any(u8::is_ascii_alphanumeric) {
         line.len()
     } else {
         word_start
@@ -204,7 +222,13 @@ mod tests {
 
     #[test]
     fn prompts_and_dots_do_not_wait_for_the_end_of_their_line() {
-        for text in ["Continue? [y/N] ", "Name:", "....", "••"] {
+        for text in [
+            "Continue? [y/N] ",
+            "Name:",
+            "....",
+            "Waiting for pods..",
+            "••",
+        ] {
             assert_eq!(pass_on(&[text.as_bytes()])[0], text.as_bytes());
         }
     }

@@ -22,6 +22,7 @@ use tokio_util::sync::CancellationToken;
 use super::masking_relay::relay;
 use super::program::{ProcessExit, Program};
 use super::run::{classify_exit, merge_output_streams};
+use crate::signal::is_hangup_ignored;
 
 const FORWARDED_SIGNALS: [Signal; 6] = [
     Signal::SIGHUP,
@@ -140,6 +141,9 @@ async fn relay_if_piped(
 fn listen_for_signals(listeners: &mut JoinSet<()>) -> io::Result<mpsc::UnboundedReceiver<Signal>> {
     let (sender, receiver) = mpsc::unbounded_channel();
     for forwarded in FORWARDED_SIGNALS {
+        if forwarded == Signal::SIGHUP && is_hangup_ignored() {
+            continue;
+        }
         let mut arrivals = signal(SignalKind::from_raw(forwarded as i32))?;
         let sender = sender.clone();
         listeners.spawn(async move {

@@ -312,6 +312,10 @@ impl<'a> GatherContext<'a> {
     /// return none.
     pub(super) async fn query_members(&self) -> Result<Vec<Member>, QueryError<EtcdQueryError>> {
         if self.is_cluster_watched() {
+            #[expect(
+                clippy::redundant_closure_for_method_calls,
+                reason = "the method's path fits only one lifetime"
+            )]
             let list = self.read_current(|current| current.find_newest_sampled_list());
             return list.map_err(QueryError::NotSampled);
         }

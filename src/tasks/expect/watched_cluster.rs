@@ -29,9 +29,12 @@ impl<'a> JudgeContext<'a> {
         };
         let is_in_task = |time: Stamp| self.window.start <= time;
         let was_deleted_before = !is_in_task(self.state.now);
+        let has_overlap = watched.last_overlap.is_some_and(is_in_task);
 
         let doubt = if was_deleted_before {
             "the cluster was deleted before this task"
+        } else if has_overlap {
+            "this task has created a cluster that is not watched, because another one existed"
         } else if watched.previous_cluster_ended.is_some_and(is_in_task) {
             "this task has had several clusters, and only the last one is judged; give each its own task"
         } else if let Some(failure) = &watched.failure {
@@ -41,7 +44,7 @@ impl<'a> JudgeContext<'a> {
         };
 
         for judgement in judgements {
-            if judgement.verdict != Verdict::Fail || was_deleted_before {
+            if judgement.verdict != Verdict::Fail || was_deleted_before || has_overlap {
                 *judgement = Judgement::new(
                     judgement.name.clone(),
                     Verdict::Inconclusive,

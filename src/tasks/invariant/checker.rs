@@ -172,6 +172,13 @@ impl InvariantChecker {
         }
     }
 
+    /// Corrects a verdict on a watched cluster after which the job has created another one.
+    pub fn mark_as_earlier_cluster(&self, judgement: &mut Judgement) {
+        if let Some(watched) = &self.watched {
+            watched.mark_as_earlier_cluster(judgement);
+        }
+    }
+
     /// Turns what was found into what it means for the case.
     fn apply_settings(&self, mut verdicts: Vec<InvariantVerdict>) -> Vec<InvariantVerdict> {
         for verdict in &mut verdicts {

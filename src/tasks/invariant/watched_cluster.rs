@@ -127,7 +127,21 @@ impl WatchedClusterChecks {
     /// By default, a gap in the evidence must not turn a job red. Having seen nothing at all of a required cluster is no gap.
     pub(super) fn tolerate_gap(&self, judgement: &mut Judgement) {
         let is_blind = !self.has_member_responded && self.record.plan.requires_cluster();
-        if judgement.verdict == Verdict::Inconclusive && !self.is_enforced() && !is_blind {
+        if !is_blind {
+            self.turn_into_gap(judgement);
+        }
+    }
+
+    /// A job may try again after a cluster in which etcd has never started.
+    pub(super) fn mark_as_earlier_cluster(&self, judgement: &mut Judgement) {
+        self.turn_into_gap(judgement);
+        if judgement.lacks_evidence {
+            judgement.actual = format!("in an earlier cluster, {}", judgement.actual);
+        }
+    }
+
+    fn turn_into_gap(&self, judgement: &mut Judgement) {
+        if judgement.verdict == Verdict::Inconclusive && !self.is_enforced() {
             judgement.verdict = Verdict::NotApplicable;
             judgement.lacks_evidence = true;
         }

@@ -13,6 +13,8 @@ pub(super) const REQUIREMENT: &str = "at the end, etcd has a quorum";
 
 /// A node that the engine stops ends its etcd first, and joinder's agent at most this much later.
 const TOLERANCE: Duration = Duration::from_secs(10);
+/// A stalled disk, which joinder cannot see in time, may keep running members from responding for this long.
+const MAX_STALL: Duration = Duration::from_secs(30);
 /// A running process is measured once a second.
 const MAX_MEASUREMENT_AGE: Duration = Duration::from_secs(5);
 
@@ -139,7 +141,11 @@ fn find_doubt(state: &ClusterState, outage: TimeRange) -> Option<String> {
     if let Some(silence) = state.find_silent_sampler(outage) {
         return Some(silence.describe(state));
     }
-    Some(state.measurements.detect_busy_machine(outage)?.description)
+    if let Some(noise) = state.measurements.detect_busy_machine(outage) {
+        return Some(noise.description);
+    }
+    (outage.duration() < MAX_STALL)
+        .then(|| "etcd still ran, so the machine may have stalled".into())
 }
 
 #[cfg(test)]
@@ -209,6 +215,21 @@ mod tests {
             verdict(both_stopped.repeat_samples(30)),
             Verdict::NotApplicable
         );
+    }
+
+    #[test]
+    fn members_that_still_run_may_be_stalled_by_the_machine() {
+        let starved = Event::MachineStarved {
+            began: healthy().now(),
+            runnable: 40,
+            cpus: 2,
+            quota: None,
+        };
+
+        for events in [without_quorum(20), without_quorum(60).publish(starved)] {
+            let judgement = delete_cluster(events).judge_watched(Invariant::AliveAtEnd, false);
+            assert!(judgement.lacks_evidence, "{judgement:?}");
+        }
     }
 
     #[test]

@@ -8,6 +8,7 @@ use super::{Plan, PlanOptions, Step, Task, plan_text};
 use crate::step::Cmd;
 use joinder_cluster::{DEFAULT_CLUSTER_NAME, Topology};
 use joinder_model::event::{ClusterWatch, JobKind};
+use joinder_model::workflow::file::Problem;
 use joinder_model::workflow::{ClusterSpec, Problems};
 use joinder_system::shell;
 use joinder_system::wait::FOREVER;
@@ -41,9 +42,7 @@ pub(crate) fn rename_unused_nodes(
     watch: Option<&ClusterWatch>,
 ) -> PlanOptions {
     let is_only_for_kind = |name: &str| {
-        let is_allowed = |c: char| matches!(c, 'a'..='z' | '0'..='9' | '.' | '-');
-        !name.is_empty()
-            && name.chars().all(is_allowed)
+        is_allowed_by_kind(name)
             && Topology::from_spec(&ClusterSpec::default(), Some(name)).is_err()
     };
 
@@ -57,8 +56,21 @@ pub(crate) fn rename_unused_nodes(
     options
 }
 
+fn is_allowed_by_kind(name: &str) -> bool {
+    let is_allowed = |c: char| matches!(c, 'a'..='z' | '0'..='9' | '.' | '-');
+    !name.is_empty() && name.chars().all(is_allowed)
+}
+
 /// Plans `joinder run -- PROGRAM ARGS` as a workflow with one task.
 pub fn plan_wrapped_command(command: &Cmd, options: &PlanOptions) -> Result<Plan, Problems> {
+    if let Some(name) = &options.watch.cluster
+        && !is_allowed_by_kind(name)
+    {
+        let message = format!("kind allows no cluster named {name:?}");
+        let help = "use lower-case letters, digits, '.' and '-', or leave --name out";
+        return Err(Problem::without_position(message).with_help(help).into());
+    }
+
     let Cmd { program, args, .. } = command.with_escaped_templates();
     let task = json!({
         "name": JOB_NAME,

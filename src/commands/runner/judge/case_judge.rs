@@ -101,6 +101,9 @@ impl Judge {
             Event::Watched {
                 notice: WatchNotice::Attached { .. },
             } => {
+                for finding in &mut self.findings_of_deleted_cluster {
+                    (self.checker).mark_as_earlier_cluster(&mut finding.verdict.judgement);
+                }
                 self.facts
                     .findings
                     .append(&mut self.findings_of_deleted_cluster);

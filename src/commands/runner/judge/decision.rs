@@ -246,7 +246,12 @@ fn conclude_findings(
 }
 
 fn keep_worse(kept: &mut Judgement, other: Judgement) {
-    if other.finding() > kept.finding() {
+    // One cluster's pass must not hide another one's gap.
+    let rank = |it: &Judgement| match it.finding() {
+        _ if it.lacks_evidence => (Verdict::Pass, true),
+        verdict => (verdict, false),
+    };
+    if rank(&other) > rank(kept) {
         *kept = other;
     }
 }

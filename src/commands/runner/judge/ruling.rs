@@ -101,6 +101,10 @@ impl CaseReview<'_> {
     }
 
     fn is_explained_by_overload(&self, check: FailedCheck<'_>) -> bool {
+        // By default, a job's own failure keeps its exit code.
+        if self.plan.watch.iter().any(|watch| !watch.is_enforced) {
+            return false;
+        }
         let has_step_timed_out = self.tasks.iter().any(|task| {
             task.decision.failure == TaskFailure::FailsCase
                 && task.facts.step.has_failed()
@@ -216,20 +220,12 @@ fn suggest_declaration(
     }
 }
 
-/// A workflow that runs a wrapped command, and has a further `line` for its task.
+/// A workflow that runs a wrapped command, and has a further `line` for its task. It is indented, so that reports do not wrap it.
 fn write_job_file(command: &Cmd, line: &str) -> String {
     let command = command.with_escaped_templates();
     let (program, args) = (json!(command.program), json!(command.args));
-    let lines = [
-        "version: 2",
-        "tasks:",
-        "- name: job",
-        &format!("  cmd: {program}"),
-        &format!("  args: {args}"),
-        "  timeout: 24h",
-        &format!("  {line}"),
-    ];
-    lines.join("\n")
+    let task = format!("{{name: job, cmd: {program}, args: {args}, timeout: 24h, {line}}}");
+    format!("   version: 2\n   tasks: [{task}]")
 }
 
 /// The task before `task`, if that declares the incident's kind of harm.
@@ -243,4 +239,26 @@ fn find_early_declaration<'a>(
     declared
         .any(|harm| harm.includes(incident.harm))
         .then_some(earlier)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use joinder_tasks::plan::{PlanOptions, plan_text};
+
+    #[test]
+    fn the_printed_file_runs_the_same_command() {
+        let command = Cmd {
+            program: "./my job".into(),
+            args: ["{{.State}}", "a: \"b\"\n", "1"].map(str::to_owned).into(),
+            ..Cmd::default()
+        };
+
+        let text = write_job_file(&command, "breaks: {nodes: cp2, harm: [crash]}");
+
+        let file = plan_text("job.yaml".as_ref(), &text, &PlanOptions::default(), None).unwrap();
+        let task = &file.plans[0].tasks[0];
+        assert_eq!(task.local_command(), Some(command));
+        assert!(task.breaks.is_some());
+    }
 }
