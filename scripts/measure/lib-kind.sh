@@ -16,6 +16,21 @@ newest_node_image() {
   engine '/images/json?filters=%7B%22label%22%3A%5B%22io.joinder.image%3Dnode%22%5D%7D' | jq -r 'sort_by(-.Created)[0].RepoTags[0] // empty'
 }
 
+# Clock ticks in which this machine's processors were not idle.
+busy_ticks() { awk '$1 == "cpu" {print $2 + $3 + $4 + $7 + $8}' /proc/stat; }
+
+# Prints a line for joinder and for each agent, once a second while joinder runs: its process id, clock ticks, and joinder's peak KiB.
+sample_processes() { # PID
+  local pid fields peak
+  while peak=$(grep -s VmHWM "/proc/$1/status"); do
+    for pid in "$1" $(pgrep -x joinder); do
+      read -ra fields 2>/dev/null <"/proc/$pid/stat" || continue
+      echo "$pid $((fields[13] + fields[14])) ${peak//[^0-9]/}"
+    done
+    sleep 1
+  done
+}
+
 # Both call `docker` and ask for --privileged, which an engine may refuse. Then their nodes get the rights of joinder's own.
 prepare_docker() { # IMAGE WORK_DIR
   DOCKER=${DOCKER:-$(command -v docker)} || fail "kind and kinder call docker, which is not in PATH: install docker-cli, or set DOCKER=PATH"

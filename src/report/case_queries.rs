@@ -66,9 +66,9 @@ pub(super) fn was_running_at(task: &TaskRecord, time: Stamp) -> bool {
     }
 }
 
-/// The task's timeout; `None` if it is unknown, because the record has no plan for the task.
+/// The task's timeout; `None` if it has none, or if the record has no plan for the task.
 pub(super) fn task_timeout(task: &TaskRecord) -> Option<Duration> {
-    if task.plan.timeout == Duration::MAX {
+    if task.plan.timeout >= joinder_system::wait::FOREVER {
         None
     } else {
         Some(task.plan.timeout)

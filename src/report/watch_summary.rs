@@ -9,6 +9,10 @@ pub(crate) fn describe_watch(case: &Case) -> Vec<String> {
     let Some(watch) = &case.watch else {
         return Vec::new();
     };
+    if watch.clusters.is_empty() && watch.plan.wraps_command() {
+        // The command has failed, or the verdicts have the reason.
+        return vec!["nothing".to_owned()];
+    }
     if watch.clusters.is_empty() {
         let reason = watch.describe_missing_nodes();
         return Vec::from_iter(reason.map(|reason| format!("nothing: {reason}")));
@@ -39,7 +43,7 @@ pub(crate) fn describe_watch(case: &Case) -> Vec<String> {
 /// Whether joinder has missed something that it should have seen.
 pub(crate) fn is_watch_incomplete(case: &Case) -> bool {
     case.watch.iter().any(|watch| {
-        let expects_cluster = watch.plan.requires_cluster() || !watch.clusters.is_empty();
+        let expects_cluster = watch.requires_cluster() || !watch.clusters.is_empty();
         (expects_cluster && watch.describe_missing_nodes().is_some())
             || !watch.overlapping_clusters.is_empty()
             || case

@@ -52,6 +52,33 @@ fn a_failure_keeps_the_exit_code_that_a_shell_would_give() {
 }
 
 #[test]
+fn the_results_of_an_early_failure_are_only_about_the_command() {
+    let machine = machine();
+
+    let output = wrap(&machine, "exit 7")
+        .arg("{{ .State }}")
+        .output()
+        .unwrap();
+
+    let (_, report) = machine.joinder(&["report", "_artifacts/latest"], &[]);
+    for unwanted in ["--name", "within", "judged again"] {
+        assert!(
+            !(stderr_of(&output) + &report).contains(unwanted),
+            "{output:?} {report}"
+        );
+    }
+    let junit = fs::read_to_string(
+        machine
+            .home
+            .path()
+            .join("_artifacts/latest/junit_runner.xml"),
+    );
+    assert!(!junit.unwrap().contains("<error"));
+    let (_, rerun) = machine.joinder(&["run", "--rerun-failed", "_artifacts/latest"], &[]);
+    assert_contains(&rerun, "run the command again:\n  joinder run -- sh");
+}
+
+#[test]
 fn a_job_without_a_cluster_is_inconclusive_and_the_engine_is_named() {
     let machine = machine();
 

@@ -209,7 +209,9 @@ impl ClusterState {
 
     /// A reset that was not recorded, or that has given up the whole cluster, is over for a node when its etcd is gone.
     fn end_reset_unless_running(&mut self, node: &str) {
-        if self.node_mut(node).running_kubeadm_mut().is_none() {
+        let runs_unrecorded =
+            (self.watched.iter()).any(|it| it.nodes_running_unrecorded_kubeadm.contains(node));
+        if !runs_unrecorded && self.node_mut(node).running_kubeadm_mut().is_none() {
             self.end_intents(&IntentSource::Reset, Some(node));
         }
     }

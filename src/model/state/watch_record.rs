@@ -86,4 +86,9 @@ impl WatchRecord {
         let without_reason = || has_found_none.then(|| "no new cluster has appeared".to_owned());
         self.failure.clone().or_else(without_reason)
     }
+
+    /// A wrapped command that has failed may never have come to its cluster, and its own error says why.
+    pub fn requires_cluster(&self) -> bool {
+        self.plan.requires_cluster() && self.exit_code.is_none_or(|code| code == 0)
+    }
 }

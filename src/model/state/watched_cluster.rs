@@ -1,6 +1,6 @@
 //! What only a cluster that commands create needs in its state. They delete it without notice, so all that is judged must be known by then.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -25,6 +25,7 @@ pub struct WatchedClusterState {
     /// Why a node is not watched.
     pub failure: Option<String>,
     pub last_read_back: Option<Arc<FinalRead>>,
+    pub(super) nodes_running_unrecorded_kubeadm: BTreeSet<String>,
     /// By node and component.
     logs: BTreeMap<(String, String), FollowedLog>,
     /// By node, until a member turns out to have it.
@@ -159,11 +160,21 @@ impl ClusterState {
             } => watched.apply_log_change(node, component, change, self.now),
             WatchNotice::Overlapping { .. } => watched.last_overlap = Some(self.now),
             WatchNotice::Failed { reason } => watched.failure = Some(reason.clone()),
-            WatchNotice::UnrecordedKubeadmEnded {
+            WatchNotice::UnrecordedKubeadm {
                 node,
-                argv,
-                began: Some(began),
-            } => self.record_time_of_setup(node, &KubeadmArgs::parse(argv), *began),
+                began: Some(_),
+                ..
+            } => drop(
+                watched
+                    .nodes_running_unrecorded_kubeadm
+                    .insert(node.clone()),
+            ),
+            WatchNotice::UnrecordedKubeadmEnded { node, argv, began } => {
+                watched.nodes_running_unrecorded_kubeadm.remove(node);
+                if let Some(began) = began {
+                    self.record_time_of_setup(node, &KubeadmArgs::parse(argv), *began);
+                }
+            }
             _ => {}
         }
     }
@@ -205,6 +216,8 @@ impl ClusterState {
             last_loss: self.now,
         });
         teardown.last_loss = self.now;
-        self.watched.get_or_insert_default().teardown = Some(teardown);
+        let watched = self.watched.get_or_insert_default();
+        watched.teardown = Some(teardown);
+        watched.nodes_running_unrecorded_kubeadm.remove(node);
     }
 }

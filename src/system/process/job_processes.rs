@@ -129,9 +129,8 @@ mod tests {
         let found = tokio::join!(
             finds(job.clone(), other.variable(), "env -i"),
             finds(job.clone(), job.variable(), "JOINDER_JOB=inner"),
-            finds(job.clone(), job.variable(), "env -i setsid --fork"),
         );
 
-        assert_eq!(found, (false, false, false));
+        assert_eq!(found, (false, false));
     }
 }

@@ -18,7 +18,7 @@ pub(super) const INFO: InvariantInfo = InvariantInfo {
     tolerance: "an end on SIGTERM or with its node is no crash; 3 s for the removal of its member to show; a crash stops no task",
     inconclusive_if: "a voter's etcd has started again, and nobody has reported how it had ended",
     origin: "the kubelet restarts etcd within seconds, and the other voters hide that",
-    advice: "look at the node's memory, and at the end of that etcd's log in the node's exported logs",
+    advice: "look at the node's memory, and at the end of that etcd's log: below `nodes` in the artifacts, or for kind's nodes in `kind export logs`",
     ends_tasks: false,
     needs_all_samples: true,
     ..InvariantInfo::DEFAULTS

@@ -116,7 +116,7 @@ impl WatchedClusterChecks {
         if invariant.is_about_the_run() || matches!(result, RuleResult::Violated(_)) {
             return result;
         }
-        let is_optional = self.record.clusters.is_empty() && !self.record.plan.requires_cluster();
+        let is_optional = self.record.clusters.is_empty() && !self.record.requires_cluster();
         match self.describe_missing_evidence() {
             Some(reason) if is_optional => RuleResult::NotApplicable(reason),
             Some(reason) => RuleResult::Inconclusive(reason),
@@ -126,7 +126,7 @@ impl WatchedClusterChecks {
 
     /// By default, a gap in the evidence must not turn a job red. Having seen nothing at all of a required cluster is no gap.
     pub(super) fn tolerate_gap(&self, judgement: &mut Judgement) {
-        let is_blind = !self.has_member_responded && self.record.plan.requires_cluster();
+        let is_blind = !self.has_member_responded && self.record.requires_cluster();
         if !is_blind {
             self.turn_into_gap(judgement);
         }

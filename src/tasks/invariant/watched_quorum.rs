@@ -153,7 +153,7 @@ mod tests {
     use super::*;
     use crate::invariant::Invariant;
     use crate::invariant::event_fixture::{EventFixture, node_name};
-    use joinder_model::event::{IntentSource, NodeChange, Operation, Verdict};
+    use joinder_model::event::{IntentSource, NodeChange, Operation, Verdict, WatchNotice};
 
     fn healthy() -> EventFixture {
         let events = EventFixture::attached("v1.36.3", 3).all_follow(7, 1);
@@ -215,6 +215,22 @@ mod tests {
             verdict(both_stopped.repeat_samples(30)),
             Verdict::NotApplicable
         );
+    }
+
+    #[test]
+    fn a_slow_response_does_not_end_what_a_running_reset_intends() {
+        let mut events = healthy();
+        for node in [2, 3] {
+            let reset = WatchNotice::UnrecordedKubeadm {
+                node: node_name(node),
+                argv: vec!["kubeadm".into(), "reset".into()],
+                began: Some(events.now()),
+            };
+            events = events.notices(reset).wait_ms(1_000).does_not_answer(node);
+        }
+        let events = events.sample_for(2).does_not_answer(2).does_not_answer(3);
+
+        assert_eq!(verdict(events.repeat_samples(60)), Verdict::NotApplicable);
     }
 
     #[test]

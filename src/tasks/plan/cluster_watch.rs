@@ -1,20 +1,9 @@
 //! Plans the watch of a cluster that a workflow's commands create. Which cluster that is only shows while they run.
 
-use std::path::Path;
-
-use serde_json::json;
-
-use super::{Plan, PlanOptions, Step, Task, plan_text};
-use crate::step::Cmd;
+use super::{PlanOptions, Step, Task};
 use joinder_cluster::{DEFAULT_CLUSTER_NAME, Topology};
 use joinder_model::event::{ClusterWatch, JobKind};
-use joinder_model::workflow::file::Problem;
-use joinder_model::workflow::{ClusterSpec, Problems};
-use joinder_system::shell;
-use joinder_system::wait::FOREVER;
-
-/// The name of a wrapped command's case and task.
-const JOB_NAME: &str = "job";
+use joinder_model::workflow::ClusterSpec;
 
 /// `None` if the tasks create nodes themselves, or if there is neither a command nor the name of a cluster.
 pub(crate) fn plan_cluster_watch(
@@ -56,46 +45,16 @@ pub(crate) fn rename_unused_nodes(
     options
 }
 
-fn is_allowed_by_kind(name: &str) -> bool {
+pub(super) fn is_allowed_by_kind(name: &str) -> bool {
     let is_allowed = |c: char| matches!(c, 'a'..='z' | '0'..='9' | '.' | '-');
     !name.is_empty() && name.chars().all(is_allowed)
-}
-
-/// Plans `joinder run -- PROGRAM ARGS` as a workflow with one task.
-pub fn plan_wrapped_command(command: &Cmd, options: &PlanOptions) -> Result<Plan, Problems> {
-    if let Some(name) = &options.watch.cluster
-        && !is_allowed_by_kind(name)
-    {
-        let message = format!("kind allows no cluster named {name:?}");
-        let help = "use lower-case letters, digits, '.' and '-', or leave --name out";
-        return Err(Problem::without_position(message).with_help(help).into());
-    }
-
-    let Cmd { program, args, .. } = command.with_escaped_templates();
-    let task = json!({
-        "name": JOB_NAME,
-        "cmd": program,
-        "args": args,
-        "timeout": format!("{}s", FOREVER.as_secs()),
-    });
-    let workflow = json!({"version": 2, "tasks": [task]});
-
-    let mut file = plan_text(Path::new(JOB_NAME), &workflow.to_string(), options, None)?;
-    let mut plan = file.plans.swap_remove(0);
-    if let (Some(watch), Step::Cmd(cmd)) = (&mut plan.watch, &mut plan.tasks[0].step) {
-        watch.job = Some(JobKind::WrappedCommand);
-        cmd.is_wrapped = true;
-        plan.file = shell::abbreviated_command_line(&cmd.words());
-    }
-    // These are about the text of a file, which the user has not written.
-    plan.line_warnings.clear();
-    plan.task_lines.clear();
-    Ok(plan)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::plan::plan_text;
+    use joinder_model::workflow::Problems;
 
     fn plan_watch(workflow: &str, flag: Option<&str>) -> Result<Option<ClusterWatch>, Problems> {
         let mut options = PlanOptions::default();
@@ -133,31 +92,5 @@ mod tests {
         let workflow = "{version: 2, tasks: [{name: a, init: {}}, {name: b, cmd: kind, args: [create, cluster]}]}";
         assert_eq!(plan_watch(workflow, Some("flag")).unwrap(), None);
         assert!(plan_watch(workflow, Some("a.b")).is_err());
-    }
-
-    #[test]
-    fn a_wrapped_command_keeps_its_arguments() {
-        let args = [
-            "{{.State.Pid}}",
-            "{{{ a }}}",
-            "$HOME",
-            "",
-            "a\n\"b\"\t\u{1b}",
-            "1",
-            "true",
-        ]
-        .map(str::to_owned);
-
-        let command = Cmd {
-            program: "./my job".into(),
-            args: args.into(),
-            dir: None,
-            is_wrapped: true,
-        };
-
-        let plan = plan_wrapped_command(&command, &PlanOptions::default()).unwrap();
-
-        assert_eq!(plan.tasks[0].local_command(), Some(command));
-        assert_eq!(plan.warnings().count(), 0);
     }
 }

@@ -24,6 +24,7 @@ mod task_lines;
 mod types;
 mod unused_values;
 mod upgrades;
+mod wrapped_command;
 
 pub use breaks::Breaks;
 pub use case_planner::Workflow;
@@ -31,7 +32,6 @@ pub use cluster_checks::is_valid_mount;
 pub use cluster_planner::{
     ClusterError, ClusterInputs, ClusterPlan, plan_cluster, set_pod_subnets,
 };
-pub use cluster_watch::plan_wrapped_command;
 pub(crate) use cluster_watch::{plan_cluster_watch, rename_unused_nodes};
 pub use file_planner::PlannedFile;
 pub use file_planner::plan_text;
@@ -42,3 +42,4 @@ pub use options::{ArtifactsLocation, ClusterFlags, OFFLINE_VARIABLE, VERSION_VAR
 pub use task::{Group, Step, Task};
 pub use types::Plan;
 pub use types::{Language, UnsupportedPlan};
+pub use wrapped_command::plan_wrapped_command;

@@ -79,6 +79,12 @@ fn read_flags(run: &FailedCases) -> Result<Vec<RecordedFlag>, UsageError> {
 
     let mut flags = Vec::new();
     for case in &run.cases {
+        if split_words(&case.repeat_command).is_some_and(|words| words.contains(&"--".to_owned())) {
+            return Err(UsageError(format!(
+                "--rerun-failed repeats only workflows; run the command again:\n  {}",
+                make_printable(&case.repeat_command)
+            )));
+        }
         let flags_of_case = parse_flags(&case.repeat_command, &grammar).ok_or_else(|| {
             UsageError(format!(
                 "--rerun-failed: this joinder cannot read the flags of that run; its command was\n  {}",

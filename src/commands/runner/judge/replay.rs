@@ -261,7 +261,8 @@ fn plan_stored_workflow(recorded: &CasePlan, file: &Path) -> Result<Option<Plan>
         ..PlanOptions::default()
     };
     let parser_for_kinder_format = None;
-    let text = recorded.workflow_text();
+    // Its templates are filled in already, so any braces are text.
+    let text = recorded.workflow_text().replace("{{", "{{ `{{` }}");
     let loaded = plan_text(file, &text, &options, parser_for_kinder_format)?;
     Ok(loaded.plans.into_iter().next())
 }

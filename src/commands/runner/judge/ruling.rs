@@ -209,7 +209,7 @@ fn suggest_declaration(
             )
         }
         (Language::V2, Some(command)) if plan.wraps_command() => format!(
-            "if the command does this on purpose, run this file instead:\n{}",
+            "if the command does this on purpose, save this as job.yaml, and use `joinder run job.yaml -v`:\n{}",
             write_job_file(&command, &line)
         ),
         (Language::V2, _) => format!("{condition}, give it `{line}`"),
@@ -224,8 +224,16 @@ fn suggest_declaration(
 fn write_job_file(command: &Cmd, line: &str) -> String {
     let command = command.with_escaped_templates();
     let (program, args) = (json!(command.program), json!(command.args));
-    let task = format!("{{name: job, cmd: {program}, args: {args}, timeout: 24h, {line}}}");
-    format!("   version: 2\n   tasks: [{task}]")
+    let lines = [
+        "version: 2",
+        "tasks:",
+        "- name: job",
+        &format!("  cmd: {program}"),
+        &format!("  args: {args}"),
+        "  timeout: 24h",
+        &format!("  {line}"),
+    ];
+    lines.map(|line| format!("   {line}")).join("\n")
 }
 
 /// The task before `task`, if that declares the incident's kind of harm.
