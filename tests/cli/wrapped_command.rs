@@ -1,4 +1,4 @@
-//! `joinder run -- COMMAND` for jobs that create no cluster.
+//! `joinder run -- COMMAND` for jobs that create no cluster, and the record of a job that has.
 
 use std::fs;
 use std::io::{BufRead, BufReader, Read, Write};
@@ -233,4 +233,22 @@ fn a_command_in_the_wrong_place_is_answered_with_the_right_line() {
         assert!(matches!(code, Some(2 | 3)), "{output}");
         assert_contains(&output, advice);
     }
+}
+
+/// The real kind has created three control-plane nodes, and the job has restarted one and deleted all.
+#[test]
+fn a_recorded_ipv6_cluster_is_judged_as_it_was_with_each_member_on_its_node() {
+    let machine = machine();
+    let record = concat!(
+        env!("CARGO_MANIFEST_DIR"),
+        "/tests/data/watched-ipv6.jsonl.gz"
+    );
+    fs::copy(record, machine.home.path().join("events.jsonl.gz")).unwrap();
+
+    let (code, report) = machine.joinder(&["report", "."], &[]);
+
+    assert_eq!(code, Some(0), "{report}");
+    assert_contains(&report, "control-plane2      -  29.0s      6.3s      442ms");
+    assert_contains(&report, "held         20 checks");
+    assert!(!report.contains("warning"), "{report}");
 }
