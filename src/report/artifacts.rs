@@ -164,8 +164,7 @@ impl ArtifactsWriter {
             }
         }
         // Many jobs begin by emptying their `$ARTIFACTS`.
-        let mut watches = run.cases().filter_map(|case| case.watch.as_ref());
-        if watches.any(|watch| watch.plan.wraps_command())
+        if run.cases().any(Case::wraps_command)
             && let Err(error) = self.record.restore_if_removed()
         {
             self.remember_error(self.record_path.clone(), error);

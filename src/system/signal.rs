@@ -1,10 +1,17 @@
 //! SIGINT, SIGTERM and SIGHUP stop the program: the first one softly, the second one hard. A SIGHUP never counts as the second, since a
 //! closed terminal sends it twice, once through its shell.
 
+use nix::sys::signal::Signal::{SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGUSR1, SIGUSR2};
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::sync::watch;
 
 use super::stop::Stop;
+
+/// What joinder passes on to a program in whose place it was started.
+pub const FORWARDED_SIGNALS: [nix::sys::signal::Signal; 6] =
+    [SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGUSR1, SIGUSR2];
+/// A shell reports a signal as this plus its number.
+pub const SIGNAL_EXIT_BASE: i32 = 128;
 
 /// The signal that stopped the program first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

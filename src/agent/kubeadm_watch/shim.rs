@@ -23,22 +23,12 @@ use crate::PROGRAM_PATH;
 use crate::proxy::enter_kubeadm_cgroup_if_proxied;
 use joinder_system::clock::Stamp;
 use joinder_system::process::{LineSplitter, Pipe};
+use joinder_system::signal::{FORWARDED_SIGNALS, SIGNAL_EXIT_BASE};
 use joinder_system::{env, lock};
 
 /// Only the image for installers has this file.
 pub const INSTALLER_IMAGE_MARKER: &str = "/kind/machine/boot";
 
-/// SIGKILL cannot be forwarded; the agent makes up for that.
-const FORWARDED_SIGNALS: [Signal; 6] = [
-    Signal::SIGHUP,
-    Signal::SIGINT,
-    Signal::SIGQUIT,
-    Signal::SIGTERM,
-    Signal::SIGUSR1,
-    Signal::SIGUSR2,
-];
-/// A shell reports a signal as this plus its number.
-const SIGNAL_EXIT_BASE: i32 = 128;
 const CHUNK_BYTES: usize = 16 << 10;
 
 /// Lets a watch that has not wrapped kubeadm record a command that an agent is about to start.
@@ -151,6 +141,7 @@ fn with_flags(args: &[OsString], flags: impl IntoIterator<Item = String>) -> Vec
 
 /// Must be called after kubeadm has started, which would inherit the blocked signals, and before any other thread.
 fn forward_signals(kubeadm: Pid) -> io::Result<()> {
+    // SIGKILL cannot be forwarded; the agent makes up for that.
     let signals = SigSet::from_iter(FORWARDED_SIGNALS);
     signals.thread_block()?;
     thread::spawn(move || {

@@ -22,23 +22,14 @@ use tokio_util::sync::CancellationToken;
 use super::masking_relay::relay;
 use super::program::{ProcessExit, Program};
 use super::run::{classify_exit, merge_output_streams};
-use crate::signal::is_hangup_ignored;
+use crate::signal::{FORWARDED_SIGNALS, SIGNAL_EXIT_BASE, is_hangup_ignored};
 
-const FORWARDED_SIGNALS: [Signal; 6] = [
-    Signal::SIGHUP,
-    Signal::SIGINT,
-    Signal::SIGQUIT,
-    Signal::SIGTERM,
-    Signal::SIGUSR1,
-    Signal::SIGUSR2,
-];
 /// A process that the program leaves running may keep its output open for ever.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(1);
 
 // The exit codes of a shell.
 const NOT_EXECUTABLE: u8 = 126;
 const NOT_FOUND: u8 = 127;
-const KILLED_BY_SIGNAL: i32 = 128;
 
 pub struct WrappedExit {
     pub exit: ProcessExit,
@@ -184,7 +175,7 @@ fn is_from_keyboard(signal: Signal, terminal: &File) -> bool {
 }
 
 fn to_exit_code(status: ExitStatus) -> u8 {
-    let code_of_signal = status.signal().map(|number| KILLED_BY_SIGNAL + number);
+    let code_of_signal = status.signal().map(|number| SIGNAL_EXIT_BASE + number);
     let code = status.code().or(code_of_signal);
     code.and_then(|code| code.try_into().ok())
         .unwrap_or(u8::MAX)

@@ -16,6 +16,7 @@ use crate::fault::{EtcdMethod, StepActivity};
 use joinder_cluster::Topology;
 use joinder_cluster::watched::publish_notice;
 use joinder_model::event::WatchNotice;
+use joinder_model::workflow::expand::escape_templates;
 use joinder_model::workflow::{ARTIFACTS_PLACEHOLDER, Findings, KeyPath};
 use joinder_system::process::{self, Pipe, ProcessExit, ProcessResult, Program};
 use joinder_system::secret::Redactor;
@@ -103,10 +104,9 @@ impl Cmd {
 
     /// The same command as a workflow has to write it, where `{{` would begin a template.
     pub fn with_escaped_templates(&self) -> Self {
-        let escape = |word: &String| word.replace("{{", r#"{{ "{{" }}"#);
         Self {
-            program: escape(&self.program),
-            args: self.args.iter().map(escape).collect(),
+            program: escape_templates(&self.program),
+            args: self.args.iter().map(|arg| escape_templates(arg)).collect(),
             ..self.clone()
         }
     }

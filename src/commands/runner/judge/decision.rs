@@ -247,9 +247,14 @@ fn conclude_findings(
 
 fn keep_worse(kept: &mut Judgement, other: Judgement) {
     // One cluster's pass must not hide another one's gap.
-    let rank = |it: &Judgement| match it.finding() {
-        _ if it.lacks_evidence => (Verdict::Pass, true),
-        verdict => (verdict, false),
+    let rank = |judgement: &Judgement| {
+        let is_gap = judgement.lacks_evidence;
+        let verdict = if is_gap {
+            Verdict::Pass
+        } else {
+            judgement.verdict
+        };
+        (verdict, is_gap)
     };
     if rank(&other) > rank(kept) {
         *kept = other;

@@ -13,6 +13,7 @@ use joinder_model::event::{
 };
 use joinder_model::state::RunState;
 use joinder_model::workflow::Problems;
+use joinder_model::workflow::expand::escape_templates;
 use joinder_tasks::invariant::{Invariant, Invariants};
 use joinder_tasks::plan::{Language, Plan, PlanOptions, Step, Task, plan_text};
 
@@ -262,7 +263,7 @@ fn plan_stored_workflow(recorded: &CasePlan, file: &Path) -> Result<Option<Plan>
     };
     let parser_for_kinder_format = None;
     // Its templates are filled in already, so any braces are text.
-    let text = recorded.workflow_text().replace("{{", "{{ `{{` }}");
+    let text = escape_templates(&recorded.workflow_text());
     let loaded = plan_text(file, &text, &options, parser_for_kinder_format)?;
     Ok(loaded.plans.into_iter().next())
 }

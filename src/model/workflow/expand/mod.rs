@@ -20,7 +20,7 @@ pub use import::{FlattenedFile, resolve_imports};
 pub use matrix::{AxisValue, CaseFilter, Combination, combine_axes, read_axes};
 pub use references::reads_env;
 pub use release_labels::{ReleaseLabels, is_release_label};
-pub use render_tree::{ARTIFACTS_PLACEHOLDER, render_case};
+pub use render_tree::{ARTIFACTS_PLACEHOLDER, escape_templates, render_case};
 pub use template::render_template;
 pub use template_values::{ClusterValues, TemplateValues, UnknownNames};
 pub use vars::{RawText, ResolveOptions, resolve_values};

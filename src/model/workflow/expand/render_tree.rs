@@ -9,6 +9,11 @@ use crate::workflow::file::{
 /// Kept in `cmd` tasks for the folder of the case's artifacts, which only exists when they run.
 pub const ARTIFACTS_PLACEHOLDER: &str = "{{ .env.ARTIFACTS }}";
 
+/// Escapes each `{{`, so that the text stays as it is when it is expanded as a Go template.
+pub fn escape_templates(text: &str) -> String {
+    text.replace("{{", "{{ `{{` }}")
+}
+
 /// The keys of a file below which templates are evaluated for each case.
 const KEYS_WITH_TEMPLATES: [&str; 6] = [
     "summary",

@@ -61,11 +61,6 @@ pub(super) fn bracketed_list(items: &[String]) -> String {
     format!("[{}]", items.join(", "))
 }
 
-/// Escapes each `{{`, so that the text stays as it is when it is expanded as a Go template.
-pub(super) fn escape_templates(text: &str) -> String {
-    text.replace("{{", "{{ `{{` }}")
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -5,10 +5,11 @@ use std::time::Duration;
 
 use super::comments::column;
 use super::fields::Field;
-use super::quote::{escape_templates, quote_flow_item, quote_if_needed};
+use super::quote::{quote_flow_item, quote_if_needed};
 use crate::kinder::language::timeout_in_version_1;
 use crate::kinder::language::tree::scalar_text;
 use joinder_model::workflow::DurationSpec;
+use joinder_model::workflow::expand::escape_templates;
 use joinder_model::workflow::file::{
     PlainScalar, ScalarStyle, YamlNode, YamlScalar, YamlValue, classify_plain_scalar,
 };

@@ -4,10 +4,11 @@ use std::collections::BTreeSet;
 
 use super::commands_to_steps::Steps;
 use super::fields::{Field, Item, Layout, header_comments, top_level_fields};
-use super::quote::{escape_templates, quote_if_needed};
+use super::quote::quote_if_needed;
 use super::source_file::{SourceFile, text_value};
 use super::values::{ValueKind, write_field};
 use crate::kinder::language::tree::find_value;
+use joinder_model::workflow::expand::escape_templates;
 
 /// The default of version 1. That of version 2 is longer.
 const KINDER_DEFAULT_TIMEOUT_LINE: &str = "timeout: 5m\n";
