@@ -187,7 +187,8 @@ impl CallHandler {
                 etcd,
                 prefix,
                 bytes,
-            } => load::preload(&etcd, &prefix, bytes).await?,
+                value_bytes,
+            } => load::preload(&etcd, &prefix, bytes, value_bytes).await?,
             Call::Load { load } => load::run_client(&load, responder).await,
             Call::ListRegularly { node, config_map } => {
                 load::list_regularly(&node, &config_map, responder).await;

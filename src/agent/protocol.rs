@@ -171,6 +171,7 @@ pub enum Call {
         etcd: EtcdAccess,
         prefix: String,
         bytes: u64,
+        value_bytes: u64,
     },
     /// Reads everything that the writers have written below `prefix`: [`CallResult::FinalRead`].
     #[serde(rename = "kept")]

@@ -26,12 +26,12 @@ struct Entry<'a> {
     text: String,
 }
 
-/// What cannot be read is left out, because the export has already warned of it.
-pub fn read_saved_logs(directory: &Path, last_healthy: Timestamp) -> SavedLogs {
+/// What cannot be read is left out, because the export has already warned of it. So is what was logged before `started`.
+pub fn read_saved_logs(directory: &Path, last_healthy: Timestamp, started: Timestamp) -> SavedLogs {
     let mut reader = LogReader {
         directory,
         last_healthy,
-        search: ErrorSearch::since(last_healthy),
+        search: ErrorSearch::since(last_healthy).ignoring_before(started),
     };
 
     let mut nodes = list_names(directory);
@@ -201,7 +201,11 @@ mod tests {
             fs::create_dir_all(path.parent().unwrap()).unwrap();
             fs::write(path, text).unwrap();
         }
-        read_saved_logs(directory.path(), "2026-12-31T23:59:00Z".parse().unwrap())
+        read_saved_logs(
+            directory.path(),
+            "2026-12-31T23:59:00Z".parse().unwrap(),
+            Timestamp::MIN,
+        )
     }
 
     #[test]
@@ -249,7 +253,11 @@ Jan 01 00:00:02.000001 cp1 systemd[1]: kubelet.service: Failed with result 'exit
 
         let mut lines = Vec::new();
         for name in names {
-            let logs = read_saved_logs(&runs.join(name), Timestamp::now() - HALF_A_YEAR / 2);
+            let logs = read_saved_logs(
+                &runs.join(name),
+                Timestamp::now() - HALF_A_YEAR / 2,
+                Timestamp::MIN,
+            );
             lines.extend(logs.errors.iter().map(line_of_usual_error));
         }
         assert!(lines.is_empty(), "add these lines:\n{}", lines.join("\n"));

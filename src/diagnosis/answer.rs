@@ -1,7 +1,7 @@
 //! Words a diagnosis.
 
 use super::diagnosis::{Basis, Diagnosis, Finding, ProvenCause, Undecided, UnfinishedCommand};
-use super::manual::list_prerequisites;
+use super::manual::{explain_command, list_prerequisites};
 use super::row::Row;
 
 /// An answer from text with one cause gives up evidence to fit into this many rows.
@@ -185,7 +185,11 @@ impl Diagnosis {
         let manuals = causes
             .clone()
             .filter(|_| needs_manual)
-            .map(|cause| ("by hand", format!("joinder explain {}", cause.id)));
+            .map(|cause| (cause, explain_command(cause.id)))
+            .filter(|(cause, command)| {
+                !(cause.correction.iter()).any(|step| step.commands.contains(command))
+            })
+            .map(|(_, command)| ("by hand", command));
         let reproductions =
             causes.filter_map(|cause| Some(("reproduce", cause.reproduce.clone()?)));
 

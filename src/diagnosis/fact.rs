@@ -3,6 +3,7 @@
 use serde::Deserialize;
 
 use super::template::PlaceholderValues;
+use joinder_model::event::failure::{Program, SharedFlag};
 
 /// The names by which the files in `causes/` refer to facts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Deserialize)]
@@ -55,6 +56,8 @@ pub enum FactKind {
     EndpointIsOwnAddress,
     /// An API server runs, but no node reaches the endpoint.
     EndpointLeadsNowhere,
+    /// The join has failed at the server that `cluster-info` names, which is not the endpoint.
+    ClusterInfoNamesOtherServer,
     NoApiServer,
 
     // From the nodes.
@@ -124,9 +127,24 @@ impl Fact {
         }
     }
 
+    pub fn of_shared_flag(kind: FactKind, component: &str, name: &str, value: &str) -> Self {
+        Self::new(kind, format!("every {component} gets `--{name}={value}`")).with("flag", name)
+    }
+
     /// Adds a value for `{name}` in the sentences and commands of a cause.
     pub fn with(mut self, name: &str, value: &(impl ToString + ?Sized)) -> Self {
         self.values.add(name, &value.to_string());
         self
+    }
+}
+
+/// For a flag with the name or the address of one node.
+impl From<&SharedFlag> for Fact {
+    fn from(flag: &SharedFlag) -> Self {
+        let (kind, component) = match flag.program {
+            Program::Etcd => (FactKind::EtcdFlagOfOneNode, "etcd"),
+            _ => (FactKind::ApiServerFlagOfOneNode, "API server"),
+        };
+        Self::of_shared_flag(kind, component, &flag.name, &flag.value)
     }
 }

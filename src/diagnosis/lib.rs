@@ -58,6 +58,7 @@ mod situation;
 mod snapshot_facts;
 #[cfg(test)]
 mod snapshot_tests;
+mod stored_facts;
 mod template;
 #[cfg(test)]
 mod tests;

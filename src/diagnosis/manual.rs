@@ -10,7 +10,7 @@ use super::instruction::Instruction;
 use super::row::Row;
 use super::template::PlaceholderValues;
 
-const CLEAN_UP_TOPIC: &str = "clean-up";
+pub(super) const CLEAN_UP_TOPIC: &str = "clean-up";
 
 pub(super) static PROCEDURES: LazyLock<Procedures> =
     LazyLock::new(|| parse("procedures", include_str!("procedures.yaml")));
@@ -51,16 +51,24 @@ pub fn topic_names() -> impl Iterator<Item = &'static str> {
         .chain([CLEAN_UP_TOPIC])
 }
 
+pub(super) fn explain_command(topic: &str) -> String {
+    format!("joinder explain {topic}")
+}
+
 /// The text may have Markdown links to pages of the manual.
 pub fn describe_topic(name: &str) -> Option<String> {
     if name == CLEAN_UP_TOPIC {
-        return Some(Row::to_text(&with_prerequisites(clean_up_rows())));
+        let rows = [clean_up_rows(), vec![next_attempt_row()]].concat();
+        return Some(Row::to_text(&with_prerequisites(rows)));
     }
     let cause = CATALOG.causes.iter().find(|cause| cause.id == name)?;
 
     let mut steps = vec![Row::with_steps("repair", &general_repair(cause))];
     if cause.then >= Retry::Reset {
         steps.extend(clean_up_rows());
+    }
+    if cause.then != Retry::Nothing {
+        steps.push(next_attempt_row());
     }
     let mut rows = vec![Row::new(
         "cause",
@@ -93,6 +101,13 @@ fn clean_up_rows() -> Vec<Row> {
         Row::with_steps("a join", &PROCEDURES.failed_join),
         Row::with_steps("an init", &PROCEDURES.failed_init),
     ]
+}
+
+fn next_attempt_row() -> Row {
+    Row::new(
+        "then",
+        ["run the kubeadm command that has failed again".to_owned()],
+    )
 }
 
 fn with_prerequisites(rows: Vec<Row>) -> Vec<Row> {

@@ -55,6 +55,8 @@ pub struct LogSource<'a> {
 /// Takes the entries of all logs, in any order. `Time` is the type of their times.
 pub struct ErrorSearch<Time> {
     last_healthy: Time,
+    /// Nothing before this is new. What goes on after it still is, unless it was also logged before `last_healthy`.
+    start: Time,
     /// What was logged while the cluster was healthy, or before.
     old_errors: BTreeSet<(Words, LastPath)>,
     /// By component.
@@ -108,9 +110,16 @@ impl<Time: Ord + Copy> ErrorSearch<Time> {
     pub fn since(last_healthy: Time) -> Self {
         Self {
             last_healthy,
+            start: last_healthy,
             old_errors: BTreeSet::new(),
             kinds: BTreeMap::new(),
         }
+    }
+
+    /// Leaves out what components log while they start.
+    #[must_use]
+    pub fn ignoring_before(self, start: Time) -> Self {
+        Self { start, ..self }
     }
 
     pub fn read_entry(&mut self, source: LogSource<'_>, time: Time, entry: &str) {
@@ -130,6 +139,10 @@ impl<Time: Ord + Copy> ErrorSearch<Time> {
             if self.old_errors.len() < MAX_KINDS {
                 self.old_errors.insert((words, path));
             }
+            return;
+        }
+
+        if time < self.start {
             return;
         }
 

@@ -8,7 +8,7 @@ use super::incident::Incident;
 use super::instruction::Instruction;
 use super::join_state::JoinState;
 use super::line_origin::are_different_hosts;
-use super::manual::PROCEDURES;
+use super::manual::{CLEAN_UP_TOPIC, PROCEDURES, explain_command};
 use super::situation::{Grounds, PastedText, Refusal};
 use super::template::PlaceholderValues;
 use joinder_model::event::failure::Listener;
@@ -46,8 +46,27 @@ impl RepairWriter<'_> {
             .to_vec();
         if !self.may_need_clean_up(cause) {
             steps.extend(self.next_attempt(cause));
+        } else if self.incident.snapshot().is_none() {
+            steps.push(self.refer_to_remaining_steps(cause));
         }
         self.fill(&steps, values)
+    }
+
+    /// Without the node's facts, they are too long to print here. With them, [`Self::clean_up`] gives them.
+    fn refer_to_remaining_steps(&self, cause: &Cause) -> Instruction {
+        let topic_has_clean_up = cause.then >= Retry::Reset;
+        let mut step = Instruction::new(if self.needs_reset(cause) {
+            "then clean up, and try again; this prints the steps:"
+        } else {
+            "then try again. If something has to be removed first, this prints the steps:"
+        });
+        if topic_has_clean_up || cause.removes.is_some() {
+            step = step.with_command(explain_command(&cause.id));
+        }
+        if !topic_has_clean_up && (self.needs_reset(cause) || step.commands.is_empty()) {
+            step = step.with_command(explain_command(CLEAN_UP_TOPIC));
+        }
+        step
     }
 
     /// The whole repair for a reader without the node's facts: each step that destroys something follows its check.

@@ -8,6 +8,7 @@ use super::fact::{Fact, FactKind};
 use super::log_entries::{EntryKind, kind_of_entry_begun_by};
 use super::member_facts::{fact_about, facts_of_member_list};
 use super::section::Source;
+use super::stored_facts::facts_of_failed_join;
 use joinder_model::event::failure::{
     ComponentFacts, Connection, ConnectionResult, FailureFacts, Listener, NodeFacts, ProcessState,
     Program,
@@ -46,6 +47,10 @@ pub(crate) fn collect_clues(failed_node: &str, collected: &FailureFacts) -> Clue
     clues.facts.extend(cluster.failed.component_facts());
 
     let attempt = clues.sections[0].attempt.clone();
+    if let (Some(Command::Join), Some(stored)) = (attempt.command, &collected.stored) {
+        let error = collected.kubeadm_error.as_deref();
+        clues.facts.extend(facts_of_failed_join(stored, error));
+    }
     clues
         .facts
         .retain(|fact| !is_normal_during(&attempt, fact.kind));

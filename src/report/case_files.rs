@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use super::case_queries::has_several_cases;
 use super::ci::junit;
-use super::{html, trace};
+use super::{html, repro, trace};
 use joinder_model::state::{Case, RunState};
 use joinder_system::clock::Stamp;
 use joinder_system::file::{open_regular, write_atomic};
@@ -18,11 +18,12 @@ use joinder_system::file::{open_regular, write_atomic};
 pub(super) const READABLE_BY_ALL: u32 = 0o644;
 
 /// The name of each kind of report, and a text near its start by which joinder recognizes its own.
-const SIGNATURES: [(&str, &str); 4] = [
+const SIGNATURES: [(&str, &str); 5] = [
     (html::CASE_PAGE_FILE, PAGE_SIGNATURE),
     (html::INDEX_FILE, PAGE_SIGNATURE),
     (trace::FILE_NAME, r#""otherData":{"case":"#),
     (junit::FILE_NAME, "<testsuite failures="),
+    (repro::REPRO_FILE, repro::SIGNATURE),
 ];
 const PAGE_SIGNATURE: &str = "– joinder</title>";
 const MAX_SIGNATURE_OFFSET: u64 = 16 << 10;
@@ -85,6 +86,10 @@ impl ReportFile {
     /// Writes the file completely, or leaves the old one unchanged.
     pub(super) fn write_into(self, run_dir: &Path) -> io::Result<()> {
         let path = avoid_foreign_file(run_dir.join(self.path));
+        // This one is meant to be edited.
+        if has_signature(&path, repro::SIGNATURE) && path.extension() == Some("yaml".as_ref()) {
+            return Ok(());
+        }
         write_atomic(&path, &self.content?, READABLE_BY_ALL)
     }
 }
@@ -98,6 +103,13 @@ pub(super) fn render_case_files(
 ) -> Vec<ReportFile> {
     let mut files = vec![render_junit_file(case, now, damage)];
     files.extend(render_page_and_trace(run, case, damage));
+    if let Some(text) = repro::render_repro(case) {
+        files.push(ReportFile::in_case_folder(
+            case,
+            repro::REPRO_FILE,
+            Ok(text.into()),
+        ));
+    }
     files
 }
 

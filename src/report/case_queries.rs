@@ -17,17 +17,18 @@ pub(super) fn has_several_cases(run: &RunState) -> bool {
     run.cases().any(is_one_of_several_cases)
 }
 
+/// Its last attempt.
 pub(super) fn find_task(case: &Case, index: usize) -> Option<&TaskRecord> {
-    case.tasks.iter().find(|task| task.plan.index == index)
+    case.tasks.iter().rfind(|task| task.plan.index == index)
 }
 
 pub(super) fn tasks_in_group<'a>(
     case: &'a Case,
     group: &'a TaskRecord,
 ) -> impl Iterator<Item = &'a TaskRecord> {
-    case.tasks
-        .iter()
-        .filter(move |task| task.plan.group == Some(group.plan.index))
+    case.tasks.iter().filter(move |task| {
+        task.plan.group == Some(group.plan.index) && task.attempt == group.attempt
+    })
 }
 
 pub(super) fn has_failed_subtask(case: &Case, group: &TaskRecord) -> bool {

@@ -6,10 +6,9 @@ use std::fmt::Write as _;
 use std::path::Path;
 use std::time::Duration;
 
-use serde_json::Value;
-
 use super::account::{account_of, describe_briefly, list_failures};
 use super::optional_text::prefix_unless_empty;
+use super::repro::{REPRO_FILE, render_repro};
 use joinder_model::event::{Event, EventRecord, Evidence, FAST_MODE_SUMMARY, MemberMilestone};
 use joinder_model::record::{EndEvent, RecordError, events_file, read_events};
 use joinder_model::state::{Case, CaseStatus, ChangeKind, CommandEnd, RunState};
@@ -151,7 +150,6 @@ fn unfinished_failed_case(run: &RunState) -> Option<&Case> {
 /// What an issue needs of a case, and its state does not keep.
 #[derive(Default)]
 struct CaseExtras {
-    workflow: Value,
     kubeadm_lines_by_node: BTreeMap<String, VecDeque<String>>,
     /// The versions of Kubernetes that the nodes had at the ends of steps, without repetitions.
     kubernetes_versions: Vec<String>,
@@ -160,12 +158,7 @@ struct CaseExtras {
 impl CaseExtras {
     fn apply(&mut self, entry: &EventRecord) {
         match &entry.event {
-            Event::CaseStarted { plan, .. } => {
-                *self = Self {
-                    workflow: plan.workflow.clone(),
-                    ..Self::default()
-                };
-            }
+            Event::CaseStarted { .. } => *self = Self::default(),
             Event::KubeadmLine { node, line, .. } => self.add_kubeadm_line(node, line),
             Event::Evidence {
                 evidence: Evidence::StepEnded { kubernetes, .. },
@@ -327,7 +320,7 @@ impl Failure<'_> {
     }
 
     /// Writes the section with a table of what kubeadm, etcd and faults did in which order, and the
-    /// command that runs the case again.
+    /// workflow or the command that runs the case again.
     fn write_reproduction(&self, text: &mut String) {
         text.push_str(
             "\n#### How can we reproduce it (as minimally and precisely as possible)?\n\n",
@@ -344,21 +337,16 @@ impl Failure<'_> {
             );
         }
 
-        if let Some(command) = self.repeat_command() {
-            let _ = write!(
-                text,
-                "\n{} repeats it:\n\n{}",
-                link_to_joinder(),
-                code_block(command)
-            );
+        let joinder = link_to_joinder();
+        let repro = render_repro(self.case);
+        if let Some(command) = self.repeat_command()
+            && (repro.is_none() || self.confirmation.is_some())
+        {
+            let _ = write!(text, "\n{joinder} repeats it:\n\n{}", code_block(command));
         }
-        // JSON is YAML too.
-        if self.extras.workflow.is_object() {
-            let workflow = code_block(&format!("{:#}", self.extras.workflow));
-            text.push_str(&folded(
-                "The workflow, with its variables filled in",
-                &workflow,
-            ));
+        if let Some(repro) = repro {
+            let _ = writeln!(text, "\nThis workflow reproduces it with {joinder}:");
+            text.push_str(&folded(REPRO_FILE, &code_block(&repro)));
         }
     }
 

@@ -1,12 +1,8 @@
 //! What the reports say about a case that has run on an overloaded machine.
 
-use std::time::Duration;
-
 use crate::account::list_failures;
 use joinder_model::state::{Case, CaseStatus};
 
-/// Each cluster overloads a small machine for some seconds when it starts.
-const MIN_REPORTED_STARVATION: Duration = Duration::from_secs(15);
 const QUOTA_ADVICE: &str =
     "raise the quota, run fewer jobs on this machine, or allow more time with --patience 3";
 const OVERLOAD_ADVICE: &str =
@@ -31,7 +27,7 @@ pub(crate) fn describe_overload(case: &Case) -> Option<Vec<String>> {
             "the timeouts of this run say nothing about kubeadm, so it is inconclusive",
             advice,
         ]
-    } else if case.starvation.duration() < MIN_REPORTED_STARVATION {
+    } else if !case.was_overloaded() {
         return None;
     } else if list_failures(case)
         .iter()

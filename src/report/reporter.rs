@@ -173,7 +173,10 @@ impl Reporter {
             return;
         };
 
+        let is_paused = (self.run.current_case.iter()).any(|case| case.current_pause().is_some());
         let frame = match &self.parallel_output {
+            // It would overwrite what the user types.
+            _ if is_paused => Vec::new(),
             Some(parallel_output) => parallel_output.render_frame(&self.run, now, view.size()),
             None => render_frame(&self.run, now, view.size()),
         };

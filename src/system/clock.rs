@@ -90,6 +90,10 @@ pub fn human_duration(duration: Duration) -> String {
     }
 }
 
+pub fn to_millis(duration: Duration) -> u64 {
+    u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -11,6 +11,8 @@ macro_rules! string_enum {
         }
 
         impl $name {
+            pub const VARIANTS: &'static [Self] = &[$(Self::$variant,)*];
+
             /// The word in files and events.
             pub fn as_str(self) -> &'static str {
                 match self {

@@ -15,8 +15,8 @@ pub struct Stop {
     pub after_hard: CancellationToken,
     /// Ends all ordinary work from within a part of it.
     pub abort: Abort,
-    /// Cancelled before [`Stop::soft`] if the reason is a timeout, after which the work may still collect evidence.
-    pub timed_out: CancellationToken,
+    /// Cancelled before [`Stop::soft`] if the reason is a timeout or a violated invariant, after which the work may still collect evidence.
+    pub has_failed: CancellationToken,
 }
 
 /// A soft stop of the whole command because its environment turns out to be unusable. Unlike a failed step, it proves nothing about
@@ -65,8 +65,14 @@ impl Stop {
             hard,
             after_hard,
             abort,
-            timed_out: CancellationToken::new(),
+            has_failed: CancellationToken::new(),
         }
+    }
+
+    /// Ends the ordinary work because it has failed.
+    pub fn end_as_failed(&self) {
+        self.has_failed.cancel();
+        self.soft.cancel();
     }
 
     /// Returns a stop for one part of the work. It is cancelled whenever `self` is, but its soft stop can also be
@@ -75,7 +81,7 @@ impl Stop {
     pub fn child(&self) -> Self {
         Self {
             soft: self.soft.child_token(),
-            timed_out: self.timed_out.child_token(),
+            has_failed: self.has_failed.child_token(),
             ..self.clone()
         }
     }

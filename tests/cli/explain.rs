@@ -247,7 +247,7 @@ fn all_output_of_a_run_names_the_same_cause() {
     }
 
     let page = fs::read_to_string(run.path().join("report.html")).expect("written");
-    assert!(page.contains("<code>joinder explain firewall-2380"));
+    assert!(page.contains(" joinder explain firewall-2380</code>"));
     assert!(page.contains("<code>joinder run mistakes"));
 }
 

@@ -22,6 +22,7 @@ mod output_safety;
 mod own_files;
 mod patch_versions;
 mod pods;
+mod repro;
 mod rerun;
 mod results;
 mod support;

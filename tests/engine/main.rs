@@ -33,6 +33,7 @@ mod missing_evidence;
 mod node_names;
 mod nodes;
 mod offline;
+mod pauses;
 mod pod_subnets;
 mod repair;
 mod secrets;

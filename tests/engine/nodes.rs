@@ -109,7 +109,7 @@ async fn kubeadm_is_inspected_after_its_tasks_timeout_but_not_after_a_signal() {
     assert_eq!(node, hanging_node);
     assert_contains(
         facts.kubeadm_error.as_deref().expect("an error"),
-        "its task has timed out",
+        "joinder has stopped it",
     );
     assert!(position < timed_out.position_of_task_end("join"));
     assert_eq!(stopped.count(is_inspection), 0);

@@ -176,11 +176,8 @@ async fn a_commands_output_is_recorded_and_its_ways_to_end_are_distinguished() {
         .any(|line| line.starts_with("! /") && !line.ends_with("/nodes"));
     assert!(has_artifacts_dir_on_stderr, "{output:?}");
 
-    assert_eq!(run.outcome("bad"), failed("sh -c exit 3: exit code 3"));
-    assert_eq!(
-        run.outcome("killed"),
-        failed("sh -c kill -KILL $$: killed by SIGKILL")
-    );
+    assert_eq!(run.outcome("bad"), failed("exit code 3"));
+    assert_eq!(run.outcome("killed"), failed("killed by SIGKILL"));
     assert!(
         matches!(run.outcome("missing"), Outcome::NotStarted { reason } if reason.contains("No such file"))
     );
@@ -230,7 +227,7 @@ async fn a_failure_in_a_group_stops_the_others_and_all_are_reported() {
 
         run.assert_first_failure("group");
         assert_eq!(run.outcome("group"), failed("1 of 3 tasks failed: bad"));
-        assert_eq!(run.outcome("bad"), failed("sh -c exit 3: exit code 3"));
+        assert_eq!(run.outcome("bad"), failed("exit code 3"));
         assert_eq!(run.outcome("slow"), slow_outcome);
         assert_eq!(run.outcome("quick"), Outcome::Passed);
         assert_eq!(run.output().len(), output_line_count);

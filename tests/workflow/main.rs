@@ -8,3 +8,4 @@ mod files;
 mod language;
 mod own_cluster;
 mod versions;
+mod written;

@@ -7,30 +7,32 @@ use futures_util::stream::{self, StreamExt, TryStreamExt};
 use super::member_connection::{MemberConnection, MemberError};
 use crate::etcd::{EtcdAccess, EtcdClient, EtcdError};
 
-/// etcd takes requests of up to 1.5 MiB.
-const MAX_VALUE_BYTES: u64 = 1 << 20;
-const PARALLEL_WRITES: usize = 4;
+/// etcd syncs the writes that are in flight together, so many small ones take no longer than a few large ones.
+const MAX_BYTES_IN_FLIGHT: u64 = 4 << 20;
+const MAX_PARALLEL_WRITES: usize = 256;
 /// A member under load may pause.
 const PUT_ATTEMPTS: u32 = 5;
 const RETRY_DELAY: Duration = Duration::from_millis(500);
 
-/// Fills etcd with `total_bytes` of data before a run, in numbered keys below `prefix` whose values have at most 1 MiB.
+/// Fills etcd with `total_bytes` of data before a run, in numbered keys below `prefix` whose values have at most `value_bytes`.
 pub(crate) async fn preload(
     access: &EtcdAccess,
     prefix: &str,
     total_bytes: u64,
+    value_bytes: u64,
 ) -> Result<(), MemberError> {
     let client = MemberConnection::new(access, prefix).client().await?;
 
-    let key_count = total_bytes.div_ceil(MAX_VALUE_BYTES);
+    let key_count = total_bytes.div_ceil(value_bytes);
     let writes = stream::iter(0..key_count).map(|index| {
-        let remaining_bytes = total_bytes - index * MAX_VALUE_BYTES;
-        let value_size = remaining_bytes.min(MAX_VALUE_BYTES);
+        let remaining_bytes = total_bytes - index * value_bytes;
+        let value_size = remaining_bytes.min(value_bytes);
         put_with_retries(&client, format!("{prefix}{index}"), value_size)
     });
 
+    let parallel_writes = usize::try_from(MAX_BYTES_IN_FLIGHT / value_bytes).unwrap_or(usize::MAX);
     writes
-        .buffer_unordered(PARALLEL_WRITES)
+        .buffer_unordered(parallel_writes.clamp(1, MAX_PARALLEL_WRITES))
         .try_collect::<()>()
         .await?;
     Ok(())

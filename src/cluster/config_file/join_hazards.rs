@@ -17,6 +17,7 @@ use super::value_rule::is_placeholder;
 use crate::kubeadm::overrides::{CLUSTER_CONFIGURATION, JOIN_CONFIGURATION, flag_value};
 use crate::kubeadm::version_rules::VersionRules;
 use joinder_diagnosis::{Fact, FactKind};
+use joinder_model::event::failure::{Program, SharedFlag};
 use joinder_model::workflow::Endpoint;
 
 /// kubeadm gives these a different value on each node.
@@ -131,7 +132,12 @@ pub(super) fn hazards_of_document(document: &Document, version: Option<&Version>
     let mut hazards = Vec::new();
     if document.kind == CLUSTER_CONFIGURATION {
         hazards.extend(endpoint_hazard(document));
-        hazards.extend(etcd_hazards(document));
+        hazards.extend(
+            list_flags_of_one_node(&document.value)
+                .iter()
+                .map(Fact::from),
+        );
+        hazards.extend(several_learners_hazard(document));
         hazards.extend(version.and_then(|version| too_old_etcd(document, version)));
         hazards.extend(api_server_hazards(document, version));
         hazards.extend(bind_address_hazards(document));
@@ -155,32 +161,35 @@ fn endpoint_hazard(cluster: &Document) -> Option<Fact> {
     }
 }
 
-/// Finds the settings of etcd that can break a join. All control planes get the same flags for etcd.
-fn etcd_hazards(cluster: &Document) -> Vec<Fact> {
-    let flags = Flags::new(cluster, ETCD_FLAGS, "etcd");
-    let mut facts = Vec::new();
+/// The flags in a `ClusterConfiguration` that have the name or the address of one node, although all control planes get them.
+pub(crate) fn list_flags_of_one_node(cluster: &Value) -> Vec<SharedFlag> {
+    let find = |program, pointer, name: &str| {
+        let value = flag_value(cluster.pointer(pointer)?, name).as_str()?;
+        Some(SharedFlag {
+            program,
+            name: name.to_owned(),
+            value: value.to_owned(),
+        })
+    };
+    let of_etcd = |name| find(Program::Etcd, ETCD_FLAGS, name);
+    let of_api_server = |name| find(Program::ApiServer, API_SERVER_FLAGS, name);
 
-    for name in ETCD_IDENTITY_FLAGS {
-        if let Some(flag) = flags.get(name) {
-            facts.push(flag.to_fact(FactKind::EtcdFlagOfOneNode));
-        }
-    }
-    for name in ETCD_LISTEN_FLAGS {
-        if let Some(flag) = flags.get(name)
-            && has_address_of_one_node(flag.value)
-        {
-            facts.push(flag.to_fact(FactKind::EtcdFlagOfOneNode));
-        }
-    }
-    // With several learners, a node that joins at the same time as another can get an outdated member list.
-    if let Some(flag) = flags.get("max-learners")
-        && let Ok(max_learners) = flag.value.parse::<u32>()
-        && max_learners > 1
-    {
-        facts.push(flag.to_fact(FactKind::SeveralLearnersAllowed));
-    }
+    let with_address = (ETCD_LISTEN_FLAGS.into_iter().filter_map(of_etcd))
+        .chain(
+            API_SERVER_ADDRESS_FLAGS
+                .into_iter()
+                .filter_map(of_api_server),
+        )
+        .filter(|flag| has_address_of_one_node(&flag.value));
+    let with_identity = ETCD_IDENTITY_FLAGS.into_iter().filter_map(of_etcd);
+    with_identity.chain(with_address).collect()
+}
 
-    facts
+/// With several learners, a node that joins at the same time as another can get an outdated member list.
+fn several_learners_hazard(cluster: &Document) -> Option<Fact> {
+    let flag = Flags::new(cluster, ETCD_FLAGS, "etcd").get("max-learners")?;
+    let max_learners: u32 = flag.value.parse().ok()?;
+    (max_learners > 1).then(|| flag.to_fact(FactKind::SeveralLearnersAllowed))
 }
 
 fn too_old_etcd(cluster: &Document, version: &Version) -> Option<Fact> {
@@ -198,13 +207,6 @@ fn api_server_hazards(cluster: &Document, version: Option<&Version>) -> Vec<Fact
     let flags = Flags::new(cluster, API_SERVER_FLAGS, "API server");
     let mut facts = Vec::new();
 
-    for name in API_SERVER_ADDRESS_FLAGS {
-        if let Some(flag) = flags.get(name)
-            && has_address_of_one_node(flag.value)
-        {
-            facts.push(flag.to_fact(FactKind::ApiServerFlagOfOneNode));
-        }
-    }
     // A node that joins with a token first reads the ConfigMap `cluster-info`, as an anonymous user.
     if let Some(flag) = flags.get("anonymous-auth")
         && FALSE_SPELLINGS.contains(&flag.value)
@@ -288,10 +290,6 @@ struct Flag<'a> {
 
 impl Flag<'_> {
     fn to_fact(&self, kind: FactKind) -> Fact {
-        let description = format!(
-            "every {} gets `--{}={}`",
-            self.component, self.name, self.value
-        );
-        Fact::new(kind, description).with("flag", self.name)
+        Fact::of_shared_flag(kind, self.component, self.name, self.value)
     }
 }

@@ -47,5 +47,6 @@ mod yaml_to_json;
 pub use change_report::ConfigReport;
 pub use inline::{find_foreign_hosts, is_path};
 pub use inline_checks::{InlineMistakes, check_inline_documents};
+pub(crate) use join_hazards::list_flags_of_one_node;
 pub use read::{ConfigFile, Format};
 pub use topology_settings::{ClusterSize, VersionSource};

@@ -128,14 +128,14 @@ impl Kubeadm {
         exit: Exit,
         transcript: &Transcript,
     ) {
-        let has_timed_out = exit == Exit::Stopped && self.stop.timed_out.is_cancelled();
-        if !exit.has_error_code() && !has_timed_out {
+        let is_stopped_by_failure = exit == Exit::Stopped && self.stop.has_failed.is_cancelled();
+        if !exit.has_error_code() && !is_stopped_by_failure {
             return;
         }
 
-        // A timeout has already used the soft stop.
+        // That failure has already used the soft stop.
         let (error, interruption) = match exit {
-            Exit::Stopped => (Some(transcript.describe_timeout()), &self.stop.hard),
+            Exit::Stopped => (Some(transcript.describe_stop()), &self.stop.hard),
             _ => (transcript.find_error(Some(exit)), &self.stop.soft),
         };
         let output = transcript.folded_lines();

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 
+use super::stored_settings::read_stored_settings;
 use crate::Cluster;
 use crate::node::{Node, path};
 use joinder_agent::{Call, CallResult};
@@ -13,6 +14,7 @@ use joinder_model::event::upstream::kubeadm;
 use joinder_model::event::{Collected, NotCollected};
 use joinder_system::clock::Stamp;
 use joinder_system::repeated_lines::FoldedLine;
+use joinder_system::wait::timeout;
 
 /// A node needs about 2 s to collect its facts. A paused node never answers.
 const AGENT_TIMEOUT: Duration = Duration::from_secs(8);
@@ -78,13 +80,15 @@ impl FailureInspector {
             let facts = collect_node_facts(node, kubeadm_start, &connection_targets).await;
             (node.name.clone(), facts)
         });
-        let facts_by_node = join_all(requests).await.into_iter().collect();
+        let read_stored = timeout(AGENT_TIMEOUT, read_stored_settings(&self.control_planes));
+        let (facts_by_node, stored) = tokio::join!(join_all(requests), Box::pin(read_stored));
 
         FailureFacts {
             endpoint,
             kubeadm_output,
             kubeadm_error,
-            nodes: facts_by_node,
+            nodes: facts_by_node.into_iter().collect(),
+            stored: stored.ok().flatten(),
         }
     }
 

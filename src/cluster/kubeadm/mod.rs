@@ -12,6 +12,7 @@ mod pod_settings;
 pub mod predict;
 mod recording;
 pub mod shared_documents;
+mod stored_settings;
 mod transcript;
 mod unavailable_components;
 pub mod version_rules;

@@ -419,7 +419,7 @@ fn restore_bootstrap_token(init: &mut Value, token: Value) {
 
 /// The value of a flag in `extraArgs`, or null if the flag is not there. In v1beta3 `extraArgs` is a map; in v1beta4 it is a list of names
 /// and values, of which the last one counts.
-pub(crate) fn flag_value<'a>(args: &'a Value, name: &str) -> &'a Value {
+pub fn flag_value<'a>(args: &'a Value, name: &str) -> &'a Value {
     let Some(list) = args.as_array() else {
         return &args[name];
     };

@@ -99,9 +99,9 @@ impl Transcript {
         message
     }
 
-    pub(super) fn describe_timeout(&self) -> String {
+    pub(super) fn describe_stop(&self) -> String {
         let phase = kubeadm::describe_phase(self.current_phase.as_deref());
-        format!("its task has timed out {phase}")
+        format!("joinder has stopped it {phase}")
     }
 
     /// Returns the phase in which kubeadm has ended: the one that its error names, or else the last one that it announced.

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::args::WatchOutput;
+use super::args::JsonOutput;
 use super::connect::attach_cluster;
 use super::signals::connect_engine_unless_stopped;
 use super::{CommandResult, EnvironmentError, Exit, Signals, stdout};
@@ -25,7 +25,7 @@ const SAMPLE_INTERVAL: Duration = Duration::from_millis(500);
 const ANSWER_COLUMN_WIDTH: usize = 11;
 
 /// Prints whether another control plane can join the cluster `name` now. The answer is also the exit code.
-pub(super) async fn advise(name: &str, output: Option<WatchOutput>) -> CommandResult {
+pub(super) async fn advise(name: &str, output: Option<JsonOutput>) -> CommandResult {
     let signals = Signals::listen();
     let result = ask_until_yes_or_no(name, &signals).await;
     let Some(advice) = signals.set_exit_code_on_error(result)? else {
@@ -34,7 +34,7 @@ pub(super) async fn advise(name: &str, output: Option<WatchOutput>) -> CommandRe
     };
 
     match output {
-        Some(WatchOutput::Json) => {
+        Some(JsonOutput::Json) => {
             stdout::print_json(&serde_json::to_value(&advice).unwrap_or_default())?
         }
         None => stdout::print_text(&make_printable(&describe_advice(name, &advice)))?,

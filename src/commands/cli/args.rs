@@ -1,5 +1,6 @@
 //! Groups of flags and arguments.
 
+use std::collections::BTreeSet;
 use std::io::IsTerminal;
 use std::num::NonZeroU32;
 use std::path::PathBuf;
@@ -55,11 +56,11 @@ pub(super) struct WatchArgs {
     pub(super) once: bool,
     /// Print one line of JSON per second [default: text]
     #[arg(long, short)]
-    pub(super) output: Option<WatchOutput>,
+    pub(super) output: Option<JsonOutput>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub(super) enum WatchOutput {
+pub(super) enum JsonOutput {
     /// JSON
     Json,
 }
@@ -140,7 +141,7 @@ pub(super) struct ExecArgs {
 }
 
 /// A wrapped command runs once, here, and creates its nodes itself.
-const FLAGS_FOR_WORKFLOWS: [&str; 20] = [
+const FLAGS_FOR_WORKFLOWS: [&str; 21] = [
     "files",
     "vars",
     "cases",
@@ -154,6 +155,7 @@ const FLAGS_FOR_WORKFLOWS: [&str; 20] = [
     "on",
     "part",
     "retain",
+    "pause_on_failure",
     "kubernetes",
     "etcd_version",
     "endpoint",
@@ -190,6 +192,9 @@ pub(super) struct RunArgs {
     pub(super) etcd_version: Option<String>,
     #[command(flatten)]
     pub(super) cluster: ClusterArgs,
+    /// At a failure, wait while you repair the nodes, and then retry, go on, keep the cluster or clean up; needs a terminal
+    #[arg(long, conflicts_with_all = ["jobs", "on"])]
+    pub(super) pause_on_failure: bool,
     /// Node image that the last `upgrade` of a workflow goes to [default: by version]
     #[arg(long, value_name = "IMAGE")]
     pub(super) upgrade_image: Option<String>,
@@ -293,6 +298,17 @@ pub(super) struct VarArgs {
 }
 
 impl VarArgs {
+    /// Whoever gives two values expects two cases, and would take the result of one for that of both.
+    pub(super) fn refuse_repeated_names(&self) -> Result<(), UsageError> {
+        let mut names = BTreeSet::new();
+        match self.vars.iter().find(|(name, _)| !names.insert(name)) {
+            Some((name, _)) => Err(UsageError(format!(
+                "--var {name} is given twice, but a variable has one value; for a case with each value, write `matrix: {{{name}: [A, B]}}` in the workflow"
+            ))),
+            None => Ok(()),
+        }
+    }
+
     /// Refuses the variable for the version of Kubernetes, for a command on which `argument` sets that version.
     pub(super) fn refuse_version_variable(&self, argument: &str) -> Result<(), UsageError> {
         if self.vars.iter().any(|(name, _value)| name == VERSION_VAR) {

@@ -7,8 +7,8 @@ use clap::{Parser, Subcommand};
 use super::agent::AgentArgs;
 use super::arg_parsers::parse_path;
 use super::args::{
-    CountAs, ExecArgs, NameArgs, OutputArgs, OutputFormat, RunArgs, VarArgs, WatchArgs,
-    WatchOutput, WorkflowArgs,
+    CountAs, ExecArgs, JsonOutput, NameArgs, OutputArgs, OutputFormat, RunArgs, VarArgs, WatchArgs,
+    WorkflowArgs,
 };
 use super::build::{BaseImageArgs, CapiManagersArgs, EtcdImageArgs, NodeImageArgs};
 use super::create::CreateArgs;
@@ -125,7 +125,7 @@ pub(super) enum Command {
         cluster: NameArgs,
         /// Output format [default: text]
         #[arg(long, short)]
-        output: Option<WatchOutput>,
+        output: Option<JsonOutput>,
     },
     /// Show a run's result and regenerate its report, draft an issue, or merge repeated runs
     #[command(
@@ -138,12 +138,15 @@ pub(super) enum Command {
         /// Print the first failed case as a GitHub issue, in the format of Kubernetes' template
         #[arg(long, requires = "dir")]
         issue: bool,
-        /// Merge the results files (ledgers) of `joinder run --repeat`, and print a Markdown table of rounds, failures and join times
+        /// Merge the results files (ledgers) of `joinder run --repeat`, and print Markdown tables of their failures and measurements
         #[arg(long, visible_alias = "merge", value_name = "FILE", num_args = 1.., conflicts_with_all = ["dir", "issue"])]
         rounds: Vec<PathBuf>,
         /// What an inconclusive round of --rounds counts as [default: exit code 102]
         #[arg(long, value_name = "RESULT", conflicts_with = "dir")]
         inconclusive: Option<CountAs>,
+        /// Print the measurements of --rounds for scripts [default: Markdown]
+        #[arg(long, short, conflicts_with = "dir")]
+        output: Option<JsonOutput>,
         /// List every verdict in the summary
         #[arg(long, short, conflicts_with_all = ["issue", "rounds"])]
         verbose: bool,

@@ -142,12 +142,13 @@ async fn dispatch(mut command: Command, invoked_as: InvokedAs) -> CommandResult 
             issue,
             rounds,
             inconclusive,
+            output,
             verbose,
         } => match dir {
             Some(dir) if issue => report::print_issue(&dir),
             Some(dir) => report::rebuild_report(&dir, verbose),
             // Without a run's folder, clap requires `--rounds`.
-            None => report::print_ledger_table(&rounds, inconclusive_policy(inconclusive)),
+            None => report::print_ledger_table(&rounds, inconclusive_policy(inconclusive), output),
         },
         Command::Explain(args) => explain::explain(&args).await,
         Command::Watch(args) => watch::watch(&args).await,

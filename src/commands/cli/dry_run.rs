@@ -278,7 +278,7 @@ fn describe_load(load: &Load) -> Option<String> {
         load.write_rate(),
         load.effective_value_size()
     );
-    if let Some(size) = load.preload {
+    if let Some(size) = load.effective_preload() {
         let _ = write!(text, ", {size} written in advance");
     }
     Some(text)

@@ -129,6 +129,7 @@ pub(super) struct ExploreArgs {
 /// `--on` in the pods of a Kubernetes Job. With `--find-points`, only prints the points at which kubeadm can be disturbed.
 pub(super) async fn explore(args: &ExploreArgs) -> CommandResult {
     set_patience_factor(args.cluster.patience);
+    args.vars.refuse_repeated_names()?;
     args.check_versions()?;
     let placement = args.placement.resolve()?;
     args.check_placement_flags()?;

@@ -40,6 +40,7 @@ const GROUPS: [(&str, &[&str]); 5] = [
             "fast",
             "fast-upgrades",
             "retain",
+            "pause-on-failure",
             "enforce-invariants",
             "external-etcd",
             "compat",
@@ -59,7 +60,7 @@ const GROUPS: [(&str, &[&str]); 5] = [
 ];
 
 /// `-h` shows these, and the flags without a heading.
-const COMMON_FLAGS: [&str; 11] = [
+const COMMON_FLAGS: [&str; 12] = [
     "var",
     "case",
     "repeat",
@@ -69,6 +70,7 @@ const COMMON_FLAGS: [&str; 11] = [
     "name",
     "config",
     "retain",
+    "pause-on-failure",
     "verbose",
     "jobs",
 ];

@@ -1,13 +1,21 @@
-//! What the command line provides to a run: standard error, and the checks of `joinder doctor`.
+//! What the command line provides to a run: the terminal, and the checks of `joinder doctor`.
 
 use async_trait::async_trait;
 
-use super::{doctor, stderr};
-use crate::runner::{Frontend, PreflightError};
+use super::{doctor, pause, stderr};
+use crate::runner::{Frontend, PausePrompt, PreflightError};
 use joinder_cluster::Topology;
 use joinder_containers::engine::{ContainerEngine, EngineInfo};
+use joinder_model::event::PauseChoice;
 
 pub(super) struct CliFrontend;
+
+#[async_trait]
+impl PausePrompt for CliFrontend {
+    async fn read_choice(&self, choices: &[PauseChoice]) -> PauseChoice {
+        pause::read_choice(choices).await
+    }
+}
 
 #[async_trait]
 impl Frontend for CliFrontend {

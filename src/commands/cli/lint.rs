@@ -17,6 +17,7 @@ use joinder_tasks::plan::{PlanOptions, WatchFlags};
 /// Runs `joinder lint`: checks the configuration files of kubeadm or kind among `paths`, and then the workflows. Fails with the
 /// mistakes of all of them.
 pub(super) fn lint(paths: &[PathBuf], vars: &VarArgs) -> CommandResult {
+    vars.refuse_repeated_names()?;
     let (config_paths, workflow_paths): (Vec<PathBuf>, Vec<PathBuf>) = paths
         .iter()
         .cloned()

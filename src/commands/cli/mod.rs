@@ -36,6 +36,7 @@ mod load_images;
 mod migrate;
 mod parse;
 mod patch_release;
+mod pause;
 mod pflag;
 mod placement;
 mod planned_addresses;

@@ -2,6 +2,9 @@
 
 use std::path::{Path, PathBuf};
 
+use serde_json::json;
+
+use super::args::JsonOutput;
 use super::{CommandResult, EnvironmentError, stderr, stdout};
 use crate::explore;
 use crate::qualify::ComparisonFolder;
@@ -12,7 +15,11 @@ use joinder_model::record::{self, RecordError, events_file, find_run_of_case};
 
 /// Prints a table of the results in ledgers, the files in which `joinder run --repeat` writes one line for each run of a case.
 /// It merges the parts of a sharded job, so it exits as one run of all these rounds would.
-pub(super) fn print_ledger_table(ledgers: &[PathBuf], policy: InconclusivePolicy) -> CommandResult {
+pub(super) fn print_ledger_table(
+    ledgers: &[PathBuf],
+    policy: InconclusivePolicy,
+    output: Option<JsonOutput>,
+) -> CommandResult {
     let summary = ledger::merge_ledgers(ledgers)?;
     stderr::warn_each(&summary.warnings);
 
@@ -20,7 +27,12 @@ pub(super) fn print_ledger_table(ledgers: &[PathBuf], policy: InconclusivePolicy
         let message = "these files contain no rounds; --rounds takes the ledgers that `joinder run --repeat` writes";
         return Err(EnvironmentError(message.into()).into());
     }
-    stdout::print_document(&summary.table)?;
+    match output {
+        Some(JsonOutput::Json) => {
+            stdout::print_json(&json!({"measurements": summary.comparison.to_json()}))?
+        }
+        None => stdout::print_document(&summary.table)?,
+    };
     Ok(decide_exit_code(list_conclusions(&summary), policy).into())
 }
 

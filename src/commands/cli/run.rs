@@ -18,7 +18,7 @@ use super::select_cases::load_selected_cases;
 use super::signals::connect_engine_unless_stopped;
 use super::{
     CommandResult, Exit, Failure, InvokedAs, OutputFormat, Signals, UsageError, dry_run,
-    list_cases, rerun, stderr, stdout, wrapped_command,
+    list_cases, pause, rerun, stderr, stdout, wrapped_command,
 };
 use crate::pods::{JobRequest, Outbox, PodJob, RunIdentity};
 use crate::runner::{
@@ -28,6 +28,7 @@ use crate::runner::{
     renumber, schedule_rounds,
 };
 use joinder_model::event::ENFORCE_FLAG;
+use joinder_model::ledger::comparison::Comparison;
 use joinder_model::ledger::file::RunPart;
 use joinder_model::state::Bus;
 use joinder_model::text::make_printable;
@@ -63,6 +64,7 @@ pub(super) async fn run(given: &RunArgs, style: OutputStyle) -> CommandResult {
         .transpose()?;
     let args = args_of_rerun.as_ref().unwrap_or(given);
 
+    given.vars.refuse_repeated_names()?;
     set_patience_factor(args.cluster.shared.patience);
     let placement = args.placement.resolve()?;
     check_flags_suit_jobs_and_pods(args)?;
@@ -125,6 +127,9 @@ pub(super) async fn run(given: &RunArgs, style: OutputStyle) -> CommandResult {
             Some(request) => stdout::print_yaml(&request.to_manifest()?),
             None => print_dry_run(&plans, &options.cluster, style, args.output),
         };
+    }
+    if args.pause_on_failure {
+        pause::check_can_pause(&plans)?;
     }
     print_config_changes(&plans);
 
@@ -348,6 +353,7 @@ fn run_options(
             OutputStyle::Kinder => FolderLayout::Kinder,
         },
         retain: args.cluster.retain,
+        pauses: args.pause_on_failure,
         display: args.display.options(),
         is_quiet: false,
     };
@@ -639,7 +645,9 @@ impl RunCommand<'_> {
         if let Some(ledger) = complete_ledger {
             print_ledger_hint(&ledger);
         }
-        if self.options.retain {
+        if let Some(name) = run.find_cluster_kept_in_pause() {
+            print_kept_cluster("cluster kept", &name);
+        } else if self.options.retain {
             print_retain_hints(cluster_names, abort_result.is_err());
         }
 
@@ -767,7 +775,11 @@ fn describe_results(events: &Bus, run_id: &str, artifacts_error: Option<&Artifac
             "cases": events.read_state(|run| error.results_as_json(run)),
             "error": format!("the artifacts are incomplete: {error}"),
         }),
-        None => json!({"run": run_id, "cases": events.read_state(results_as_json)}),
+        None => json!({
+            "run": run_id,
+            "cases": events.read_state(results_as_json),
+            "measurements": events.read_state(Comparison::of_run).to_json(),
+        }),
     }
 }
 
@@ -832,10 +844,14 @@ fn print_retain_hints(cluster_names: &BTreeSet<String>, was_aborted: bool) {
         return;
     }
     for name in cluster_names {
-        stderr::print(&format!(
-            "cluster kept because of --retain: joinder get nodes --name {name}; joinder delete cluster --name {name}"
-        ));
+        print_kept_cluster("cluster kept because of --retain", name);
     }
+}
+
+fn print_kept_cluster(label: &str, name: &str) {
+    stderr::print(&format!(
+        "{label}: joinder get nodes --name {name}; joinder delete cluster --name {name}"
+    ));
 }
 
 /// Prints what a new user can do after the first run that worked.

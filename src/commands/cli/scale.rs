@@ -13,7 +13,7 @@ use super::kept_cluster::{
 };
 use super::signals::connect_engine_unless_stopped;
 use super::{CommandResult, EnvironmentError, Exit, Failure, Signals, stderr};
-use crate::runner::{self, CasePaths, ClusterOptions, RunFolder, ScheduledCase};
+use crate::runner::{self, CaseOptions, CasePaths, ClusterOptions, RunFolder, ScheduledCase};
 use joinder_cluster::node::Role;
 use joinder_cluster::{Cluster, ExistingCluster, Topology};
 use joinder_model::state::Bus;
@@ -81,7 +81,9 @@ async fn plan_and_run(args: &ScaleArgs, signals: &Signals) -> CommandResult {
 
     let topology = runner::read_topology(&containers, &cluster).await?;
     let size_before = size_flags(&topology);
-    let Some(plan) = plan_scaling(args, topology)? else {
+    let plan = plan_scaling(args, topology)?;
+    check_staying_nodes_have_joined(args, &cluster).await?;
+    let Some(plan) = plan else {
         stderr::print(&format!("cluster {name} has this size already"));
         return Ok(Exit::Passed);
     };
@@ -102,6 +104,38 @@ async fn plan_and_run(args: &ScaleArgs, signals: &Signals) -> CommandResult {
         ));
     }
     Ok(exit)
+}
+
+/// A failed join leaves a container, which would count as a node.
+async fn check_staying_nodes_have_joined(
+    args: &ScaleArgs,
+    cluster: &Cluster,
+) -> Result<(), Failure> {
+    let readiness = cluster.node_readiness().await?;
+    let registered = [readiness.ready, readiness.not_ready].concat();
+    let sizes = [
+        (
+            Role::ControlPlane,
+            "--control-plane-nodes",
+            args.control_plane_nodes,
+        ),
+        (Role::Worker, "--worker-nodes", args.worker_nodes),
+    ];
+
+    for (role, flag, wanted) in sizes {
+        let of_role = cluster.nodes.iter().filter(|node| node.role == role);
+        let mut staying = of_role.take(wanted.unwrap_or(u8::MAX).into()).enumerate();
+        if let Some((earlier_count, node)) =
+            staying.find(|(_, node)| !registered.contains(&node.name))
+        {
+            let (name, node) = (&cluster.name, &node.name);
+            return Err(EnvironmentError(format!(
+                "{node} has not joined the cluster; remove it with `joinder scale --name {name} {flag} {earlier_count}`, and then scale up again"
+            ))
+            .into());
+        }
+    }
+    Ok(())
 }
 
 async fn check_can_scale(
@@ -203,12 +237,11 @@ async fn run_on_cluster(
     let recording = run.start_recording(Some(&folder), &context.images)?;
     // The nodes were created by another process, so the events do not mention them yet.
     context.cluster()?.announce_nodes(&run.events);
-    let keeps_cluster = true;
     let result = runner::run_case(
         &run.case.plan,
         &mut context,
         &run.signals.stop,
-        keeps_cluster,
+        CaseOptions::RETAIN,
     )
     .await;
     Ok(run.finish(recording, &result, started).await)

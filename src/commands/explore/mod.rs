@@ -43,7 +43,6 @@ mod task_log;
 mod trial_group;
 mod unretried_calls;
 mod workflows;
-mod yaml_text;
 
 pub use case_runner::CaseRunner;
 pub use error::ExploreError;

@@ -21,8 +21,9 @@ use super::progress::{ListedPoint, Progress, SearchResult};
 use super::schedule::RecordingProgress;
 use super::task_log::{RunLog, TaskLog};
 use super::workflows::{Recording, plan_yaml};
-use super::yaml_text::to_yaml;
 use joinder_model::event::Event;
+use joinder_model::workflow::expand::ClusterValues;
+use joinder_model::workflow::to_yaml;
 use joinder_system::clock::human_duration;
 use joinder_tasks::plan::Plan;
 
@@ -330,7 +331,7 @@ impl<'a> Search<'a> {
 
     /// Writes the workflow into the folder of its run, and plans that file.
     pub(super) fn prepare_run(&self, workflow: &Value, run: &str) -> Result<Plan, ExploreError> {
-        let text = to_yaml(workflow);
+        let text = to_yaml(workflow, &ClusterValues::new());
         let path = self
             .folder
             .write(&format!("{run}/{WORKFLOW_FILE}"), text.as_bytes())?;

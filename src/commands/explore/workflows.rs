@@ -16,10 +16,11 @@ use super::explored_task::{Subject, remove_keys};
 use super::fault_trials::{FaultKind, Trial};
 use super::symptom::{Severity, Symptom};
 use super::trial_group::TrialGroup;
-use super::yaml_text::to_yaml;
 use joinder_cluster::kubeadm::version_rules::VersionRules;
 use joinder_model::event::ExpectationKey;
 use joinder_model::event::cluster_facts::RUNS;
+use joinder_model::workflow::expand::ClusterValues;
+use joinder_model::workflow::to_yaml;
 use joinder_tasks::expect::{Difference, ExpectedState};
 use joinder_tasks::fault::CallSelector;
 use joinder_tasks::plan::{Plan, PlanOptions, Step, plan_text};
@@ -606,7 +607,10 @@ fn with_keys_set(mut map: Value, keys: Value) -> Value {
 }
 
 pub(super) fn plan_workflow(workflow: &Value) -> Result<Plan, ExploreError> {
-    plan_yaml(Path::new("workflow.yaml"), &to_yaml(workflow))
+    plan_yaml(
+        Path::new("workflow.yaml"),
+        &to_yaml(workflow, &ClusterValues::new()),
+    )
 }
 
 pub(super) fn plan_yaml(path: &Path, text: &str) -> Result<Plan, ExploreError> {

@@ -1,19 +1,18 @@
 //! One case: its tasks in order, then cleanup.
 
-use std::path::Path;
 use std::time::Duration;
 
-use tokio::task::spawn_blocking;
 use tokio::time::{Instant, sleep};
 
+use super::case_diagnostics::save_diagnostics;
 use super::images::{has_version_from_config_file, version_begins_with};
-use super::judge::{CaseResult, CustomPrograms, LiveJudge};
+use super::judge::{CaseFacts, CaseResult, CustomPrograms, LiveJudge};
+use super::pause::{PausePrompt, pause};
 use super::task::{self, TaskResult, stop_for_cleanup};
 use super::watched_cluster::WatchContext;
-use joinder_cluster::{Cluster, read_saved_logs};
-use joinder_model::event::{Event, ExpectationKey, Outcome, Verdict};
-use joinder_model::state::Bus;
-use joinder_system::clock::human_duration;
+use joinder_model::event::{Event, ExpectationKey, Outcome, PauseChoice};
+use joinder_model::state::TIME_TO_NEXT_USAGE;
+use joinder_system::clock::Stamp;
 use joinder_system::stop::Stop;
 use joinder_tasks::expect::RECOVERY_TIME;
 use joinder_tasks::invariant::{
@@ -23,23 +22,32 @@ use joinder_tasks::invariant::{
 use joinder_tasks::plan::{Plan, Step, Task};
 use joinder_tasks::step::{self, CaseContext, StepError};
 
-/// So that an engine that hangs does not delay cleanup.
-const LOG_EXPORT_TIMEOUT: Duration = Duration::from_mins(1);
+#[derive(Clone, Copy, Default)]
+pub struct CaseOptions<'a> {
+    /// Keep the cluster.
+    pub retain: bool,
+    /// If set, a failure pauses the case until the user has chosen how it goes on.
+    pub prompt: Option<&'a dyn PausePrompt>,
+}
 
-/// Runs the tasks of a case in order, removes the cluster unless `retain`, and decides whether the
+impl CaseOptions<'_> {
+    pub(crate) const RETAIN: Self = Self {
+        retain: true,
+        prompt: None,
+    };
+}
+
+/// Runs the tasks of a case in order, removes the cluster unless it is to be kept, and decides whether the
 /// case has passed. Meanwhile the invariants, which must hold at every moment, are checked against
 /// each event. `stop` is requested by a signal such as Ctrl-C.
 pub async fn run_case(
     plan: &Plan,
     context: &mut CaseContext,
     stop: &Stop,
-    retain: bool,
+    options: CaseOptions<'_>,
 ) -> CaseResult {
-    // The tasks get their own stop token, so that a violated invariant can end them but not the
-    // cleanup.
-    let tasks_stop = stop.child();
     let programs = CustomPrograms::of_case(context);
-    let judge = LiveJudge::start(plan, programs, &context.events, &tasks_stop);
+    let judge = LiveJudge::start(plan, programs, &context.events, stop);
     context.inspects_nodes = plan.invariants.need_inspections();
     for warning in plan.warnings() {
         context.events.warn(warning.clone());
@@ -51,9 +59,10 @@ pub async fn run_case(
         plan,
         judge: &judge,
         run_stop: stop,
-        tasks_stop: &tasks_stop,
-        retain,
+        options,
         first_failure: None,
+        last_choice: None,
+        shown_violation_count: 0,
         has_installer_failed: false,
         has_judged_end: false,
         has_saved_diagnostics: false,
@@ -64,7 +73,7 @@ pub async fn run_case(
 }
 
 async fn run_and_clean_up(sequence: TaskSequence<'_>, context: &mut CaseContext) {
-    let (stop, retain) = (sequence.run_stop, sequence.retain);
+    let stop = sequence.run_stop;
     let watch = WatchContext {
         plan: sequence.plan,
         engine: Some(&context.engine.clone()),
@@ -76,7 +85,7 @@ async fn run_and_clean_up(sequence: TaskSequence<'_>, context: &mut CaseContext)
         context.env.extend(job_variable);
         Box::pin(sequence.run_all(context)).await
     };
-    let SequenceEnd { may_have_nodes } = watch.watch_during(run_tasks).await;
+    let SequenceEnd { needs_clean_up } = watch.watch_during(run_tasks).await;
     // Without this, the reports would show a stopped task and no reason.
     if let Some(reason) = stop.abort.reason() {
         context
@@ -86,7 +95,7 @@ async fn run_and_clean_up(sequence: TaskSequence<'_>, context: &mut CaseContext)
     heal_remaining_faults(context, stop).await;
 
     // Nodes remain if the workflow has no `delete` task, or if that failed or was skipped. An event says what is left.
-    if !retain && may_have_nodes {
+    if needs_clean_up {
         let _ = clean_up(context, stop).await;
     }
     if let Some(observer) = context.observer.take() {
@@ -129,22 +138,22 @@ fn record_config_adaptation(plan: &Plan, context: &CaseContext) {
 
 /// What the tasks of a case have left behind.
 struct SequenceEnd {
-    may_have_nodes: bool,
+    needs_clean_up: bool,
 }
 
 /// What is needed to run the top-level tasks of a case one after the other.
-#[expect(clippy::struct_excessive_bools, reason = "each is a fact of its own")]
 struct TaskSequence<'a> {
     plan: &'a Plan,
     judge: &'a LiveJudge,
     /// Requested by a signal.
     run_stop: &'a Stop,
-    /// Requested by a signal, or by a violated invariant.
-    tasks_stop: &'a Stop,
-    /// Whether the user wants to keep the cluster.
-    retain: bool,
+    options: CaseOptions<'a>,
     /// Why only tasks with `force: true` still run.
     first_failure: Option<String>,
+    /// How the last pause has ended.
+    last_choice: Option<PauseChoice>,
+    /// How many invariants were violated before the last pause.
+    shown_violation_count: usize,
     /// Whether a user's command has failed the case. Its error does not show whether it has also destroyed the cluster.
     has_installer_failed: bool,
     /// Whether `alive-at-end` was judged, and no task has worked on a cluster since. With `--retain`, a cluster outlives its `delete`.
@@ -154,7 +163,7 @@ struct TaskSequence<'a> {
 
 impl TaskSequence<'_> {
     /// Runs or skips each task in order. After the first failure, the nodes' logs are saved, and
-    /// only tasks with `force: true` still run.
+    /// only tasks with `force: true` still run, unless the user chooses otherwise in a pause.
     async fn run_all(mut self, context: &mut CaseContext) -> SequenceEnd {
         let mut may_have_nodes = false;
         for task in &self.plan.tasks {
@@ -164,31 +173,90 @@ impl TaskSequence<'_> {
                 heal_remaining_faults(context, self.run_stop).await;
             }
 
-            let result = self
-                .run_or_skip(task, context, self.first_failure.as_deref())
-                .await;
-            may_have_nodes = may_have_nodes_after(task, &result.outcome, may_have_nodes);
-            if !matches!(result.outcome, Outcome::Skipped { .. }) {
-                self.has_judged_end &= matches!(task.step, Step::Cmd(_) | Step::Export(_));
+            context.is_retry = false;
+            loop {
+                let result = Box::pin(self.attempt(task, context)).await;
+                may_have_nodes = may_have_nodes_after(task, &result.outcome, may_have_nodes);
+                if self.pause_if_failed(task, &result, context).await != Some(PauseChoice::Retry) {
+                    break;
+                }
+                context.is_retry = true;
             }
-
-            self.has_installer_failed |= result.fails_case && task.watches_kubeadm();
-            if result.fails_case || result.has_known_failure {
-                self.skip_later_tasks(format!("task {:?} failed", task.name), context)
-                    .await;
-            }
-            self.probe_if_nodes_are_ready(task, context).await;
-            self.notice_violation(context).await;
         }
 
         self.judge_end_of_cluster(context).await;
-        SequenceEnd { may_have_nodes }
+        let is_kept = self.options.retain || self.last_choice == Some(PauseChoice::Keep);
+        SequenceEnd {
+            needs_clean_up: may_have_nodes && !is_kept,
+        }
+    }
+
+    /// Runs or skips a task once, and takes note of what has failed.
+    async fn attempt(&mut self, task: &Task, context: &mut CaseContext) -> TaskResult {
+        let result = self.run_or_skip(task, context).await;
+        if !matches!(result.outcome, Outcome::Skipped { .. }) {
+            self.has_judged_end &= matches!(task.step, Step::Cmd(_) | Step::Export(_));
+        }
+
+        self.has_installer_failed |= result.fails_case && task.watches_kubeadm();
+        if result.fails_case || result.has_known_failure {
+            self.skip_later_tasks(format!("task {:?} failed", task.name), context)
+                .await;
+        }
+        self.probe_if_nodes_are_ready(task, context).await;
+        self.notice_violation(context).await;
+        result
+    }
+
+    async fn pause_if_failed(
+        &mut self,
+        task: &Task,
+        result: &TaskResult,
+        context: &CaseContext,
+    ) -> Option<PauseChoice> {
+        let is_violated = self
+            .judge
+            .read_facts(|facts| facts.fatal_violation.is_some());
+        let reason = self.first_failure.clone()?;
+        if !(result.fails_case || is_violated) || matches!(task.step, Step::Delete(_)) {
+            return None;
+        }
+        self.pause(reason, Some(task.index), context).await
+    }
+
+    /// This is the last chance to look at a cluster whose violation has not ended the tasks, or was only found at their end.
+    async fn pause_if_newly_violated(&mut self, context: &CaseContext) {
+        let violations = self.judge.read_facts(CaseFacts::list_violations);
+        if let Some(invariant) = violations.get(self.shown_violation_count) {
+            self.pause(describe_violation(invariant), None, context)
+                .await;
+        }
+    }
+
+    /// Returns `None` at once if the user does not want pauses, or has given up the case.
+    async fn pause(
+        &mut self,
+        reason: String,
+        task_index: Option<usize>,
+        context: &CaseContext,
+    ) -> Option<PauseChoice> {
+        let is_given_up = self.last_choice.is_some_and(|choice| !choice.goes_on())
+            || self.run_stop.soft.is_cancelled();
+        let prompt = self.options.prompt.filter(|_| !is_given_up)?;
+
+        self.shown_violation_count = self.judge.read_facts(CaseFacts::list_violations).len();
+        let events = &context.events;
+        let choice = pause(prompt, reason.clone(), task_index, events, self.run_stop).await;
+
+        self.last_choice = Some(choice);
+        self.first_failure = (!choice.goes_on()).then_some(reason);
+        self.has_installer_failed &= !choice.goes_on();
+        Some(choice)
     }
 
     /// Tries whether the cluster can be used, if the task has found its nodes Ready. This is not part of the task's time.
     async fn probe_if_nodes_are_ready(&self, task: &Task, context: &CaseContext) {
-        if self.first_failure.is_some() || self.tasks_stop.soft.is_cancelled() || task.ignore_error
-        {
+        if self.first_failure.is_some() || self.are_tasks_stopped() || task.ignore_error {
             return;
         }
 
@@ -236,11 +304,31 @@ impl TaskSequence<'_> {
             wait_for_watchers(self.prober(context)),
         );
         self.notice_violation(context).await;
+        self.wait_for_usage_of_last_member(context).await;
 
         // Not every violation ends the tasks.
         if self.judge.has_found_harm() {
             self.save_diagnostics_once(context).await;
+            self.pause_if_newly_violated(context).await;
         }
+    }
+
+    /// What a member has cost is only known with the first sample after its promotion.
+    async fn wait_for_usage_of_last_member(&self, context: &CaseContext) {
+        let arrival = context.events.read_state(|run| {
+            run.current_case
+                .as_ref()
+                .filter(|case| case.is_compared())?;
+            run.cluster.last_arrival_of_member()
+        });
+        if let Some(arrival) = arrival {
+            let wait = sleep(arrival.after(TIME_TO_NEXT_USAGE).since(Stamp::now()));
+            self.run_stop.soft.run_until_cancelled(wait).await;
+        }
+    }
+
+    fn are_tasks_stopped(&self) -> bool {
+        self.judge.tasks_stop().soft.is_cancelled()
     }
 
     async fn read_back(&self, occasion: ReadBack, context: &CaseContext) {
@@ -258,7 +346,7 @@ impl TaskSequence<'_> {
 
     async fn notice_violation(&mut self, context: &CaseContext) {
         if let Some(invariant) = self.judge.read_facts(|facts| facts.fatal_violation.clone()) {
-            self.skip_later_tasks(format!("{invariant} does not hold"), context)
+            self.skip_later_tasks(describe_violation(&invariant), context)
                 .await;
         }
     }
@@ -278,13 +366,8 @@ impl TaskSequence<'_> {
 
     /// Runs a task, or reports it as skipped if there is a reason for that, such as the failure of
     /// an earlier task.
-    async fn run_or_skip(
-        &self,
-        task: &Task,
-        context: &mut CaseContext,
-        earlier_failure: Option<&str>,
-    ) -> TaskResult {
-        if let Some(reason) = self.reason_to_skip(task, context, earlier_failure) {
+    async fn run_or_skip(&self, task: &Task, context: &mut CaseContext) -> TaskResult {
+        if let Some(reason) = self.reason_to_skip(task, context) {
             return task::skip_task(task, context, &reason);
         }
         let events = &context.events;
@@ -297,7 +380,8 @@ impl TaskSequence<'_> {
         }
 
         // Boxed, because the steps' futures are nested almost as deeply as the compiler allows.
-        let result = Box::pin(task::run_task(task, context, self.tasks_stop, self.judge)).await;
+        let stop = self.judge.tasks_stop();
+        let result = Box::pin(task::run_task(task, context, &stop, self.judge)).await;
         if task.changes_members() || result.fails_case || result.has_known_failure {
             self.read_back(ReadBack::AfterTask, context).await;
         }
@@ -306,21 +390,19 @@ impl TaskSequence<'_> {
 
     /// Why a task must be skipped; `None` if it runs. A task with `force: true` also runs after an
     /// earlier failure or a stop.
-    fn reason_to_skip(
-        &self,
-        task: &Task,
-        context: &CaseContext,
-        earlier_failure: Option<&str>,
-    ) -> Option<String> {
+    fn reason_to_skip(&self, task: &Task, context: &CaseContext) -> Option<String> {
+        if self.last_choice == Some(PauseChoice::Keep) {
+            return Some("the cluster is kept as it is".to_owned());
+        }
         if !task.force {
-            if let Some(failure) = earlier_failure {
-                return Some(failure.to_owned());
+            if let Some(failure) = &self.first_failure {
+                return Some(failure.clone());
             }
-            if self.tasks_stop.soft.is_cancelled() {
+            if self.are_tasks_stopped() {
                 return Some("the run was stopped".to_owned());
             }
         }
-        if self.retain && matches!(task.step, Step::Delete(_)) {
+        if self.options.retain && matches!(task.step, Step::Delete(_)) {
             return Some("--retain keeps the cluster".to_owned());
         }
         if let Some(name) = &task.if_failed
@@ -357,8 +439,7 @@ pub(crate) async fn run_and_keep_on_success(
     stop: &Stop,
     keep_on_failure: bool,
 ) -> CreationResult {
-    let keep_until_result_is_known = true;
-    let mut result = run_case(plan, context, stop, keep_until_result_is_known).await;
+    let mut result = run_case(plan, context, stop, CaseOptions::RETAIN).await;
 
     let was_interrupted = stop.soft.is_cancelled();
     let is_complete = result.first_failure.is_none() && !was_interrupted;
@@ -370,6 +451,10 @@ pub(crate) async fn run_and_keep_on_success(
         case: result,
         is_complete,
     }
+}
+
+fn describe_violation(invariant: &str) -> String {
+    format!("{invariant} does not hold")
 }
 
 /// Whether nodes may exist after this task, so that the end of the case has to remove them.
@@ -402,76 +487,6 @@ async fn heal_remaining_faults(context: &CaseContext, stop: &Stop) {
             task_name: verdict.task_name,
             judgement: verdict.judgement,
         });
-    }
-}
-
-/// Reports broken containers and saves the nodes' logs, before cleanup removes the nodes.
-async fn save_diagnostics(context: &CaseContext, stop: &Stop) {
-    let Some(cluster) = &context.cluster else {
-        return;
-    };
-
-    for node in &cluster.nodes {
-        if let Ok(Some(problem)) = node.container_problem().await {
-            context
-                .events
-                .warn(format!("container {} {problem}", node.name));
-        }
-    }
-    let case_began = context.events.read_state(|state| state.time_origin);
-    let inspection =
-        Box::pin(cluster.inspect_unavailable_components(case_began.unwrap_or_default()));
-    if let Some(Some(event)) = stop.soft.run_until_cancelled(inspection).await {
-        context.events.publish(event);
-    }
-    if context.topology.spec.is_offline()
-        && let Some(refused) = stop
-            .soft
-            .run_until_cancelled(cluster.list_refused_traffic())
-            .await
-        && !refused.is_empty()
-    {
-        context.events.publish(Event::TrafficRefused { refused });
-    }
-    if let Some(folder) = &context.node_logs_dir {
-        export_logs(cluster, folder, &context.events, stop).await;
-        let search = publish_new_errors(folder, &context.events);
-        stop.soft.run_until_cancelled(search).await;
-    }
-}
-
-/// Records what is new in the saved logs since the cluster was last healthy, before the first violation or else the last task.
-async fn publish_new_errors(folder: &Path, events: &Bus) {
-    let last_healthy = events.read_state(|state| {
-        let case = state.current_case.as_ref()?;
-        let starts = case.tasks.iter().filter_map(|task| task.run_time);
-        let last_start = starts.map(|run_time| run_time.start).max()?;
-        let violations = case.invariants_with(Verdict::Fail).map(|check| check.time);
-        Some(case.last_healthy_before(violations.fold(last_start, Ord::min)))
-    });
-    let Some(time) = last_healthy else {
-        return;
-    };
-
-    // The samples of this and other clusters must go on meanwhile.
-    let folder = folder.to_owned();
-    if let Ok(logs) = spawn_blocking(move || read_saved_logs(&folder, time.wall)).await {
-        events.publish(Event::LogsSaved { logs });
-    }
-}
-
-/// Saves the nodes' logs in `folder`, and tells the user where they are. Gives up with a warning
-/// after a timeout or a stop.
-async fn export_logs(cluster: &Cluster, folder: &Path, events: &Bus, stop: &Stop) {
-    let errors = tokio::select! {
-        errors = cluster.export_logs(folder) => errors,
-        () = stop.soft.cancelled() => vec!["stopped".to_owned()],
-        () = sleep(LOG_EXPORT_TIMEOUT) => vec![format!("timeout after {}", human_duration(LOG_EXPORT_TIMEOUT))],
-    };
-
-    events.note(format!("logs of the nodes are in {}", folder.display()));
-    if !errors.is_empty() {
-        events.warn(format!("not all logs could be read: {}", errors.join("; ")));
     }
 }
 

@@ -4,6 +4,7 @@ use std::error::Error;
 
 use async_trait::async_trait;
 
+use super::pause::PausePrompt;
 use joinder_cluster::Topology;
 use joinder_containers::engine::{ContainerEngine, EngineInfo};
 
@@ -11,7 +12,7 @@ pub(crate) type PreflightError = Box<dyn Error + Send + Sync>;
 
 /// Talks to the user, and knows whether this machine is fit for a cluster.
 #[async_trait]
-pub(crate) trait Frontend: Sync {
+pub(crate) trait Frontend: PausePrompt {
     /// Shows a message that is no part of a run's record, such as the progress of a pull.
     fn show_message(&self, text: &str);
 

@@ -42,7 +42,7 @@ pub(super) async fn run_kinder_case(context: &WatchContext<'_>) -> CaseResult {
     }
 
     // kinder's files cannot have `failFast`, so no violation requests this stop.
-    let judge = LiveJudge::start(plan, CustomPrograms::default(), events, &stop.child());
+    let judge = LiveJudge::start(plan, CustomPrograms::default(), events, stop);
     let mut case = KinderCase {
         judge: &judge,
         env: plan.env.clone(),

@@ -129,6 +129,7 @@ impl LocalExecutor<'_> {
             artifacts: Some(folder.to_owned()),
             layout: FolderLayout::Joinder,
             retain: false,
+            pauses: false,
             display: DisplayOptions::default(),
             is_quiet: true,
         }

@@ -5,6 +5,7 @@
 //! `jobs.rs` runs several cases at once, `on_pods.rs` collects them from pods, and `merge.rs` combines their records.
 
 mod case;
+mod case_diagnostics;
 mod case_setup;
 mod child_executor;
 mod cluster_options;
@@ -23,6 +24,7 @@ mod local_executor;
 mod merge;
 mod on_pods;
 mod options;
+mod pause;
 mod recording;
 mod run;
 mod run_files;
@@ -38,13 +40,14 @@ mod task_faults;
 mod throttling;
 mod watched_cluster;
 
-pub use case::run_case;
+pub use case::{CaseOptions, run_case};
 pub use cluster_options::ClusterOptions;
 #[cfg(test)]
 pub(crate) use cluster_options::Connectivity;
 pub use conclusion::ResultCode;
 pub use executor::{Executor, OnEvent};
 pub use judge::{CaseResult, Replay};
+pub use pause::PausePrompt;
 pub use run_spec::RunSpec;
 
 pub(crate) use case::run_and_keep_on_success;

@@ -21,6 +21,8 @@ pub(crate) struct RunOptions {
     pub(crate) layout: FolderLayout,
     /// Keep the clusters, also after a failure.
     pub(crate) retain: bool,
+    /// Wait for the user at a failure.
+    pub(crate) pauses: bool,
     pub(crate) display: DisplayOptions,
     /// Show nothing: the caller follows the events itself.
     pub(crate) is_quiet: bool,

@@ -151,6 +151,8 @@ fn plan_for_record(plan: &Plan, images: &ClusterImages, options: &ClusterOptions
         has_intents: true,
         watch: plan.watch.clone(),
         workflow: plan.workflow.clone(),
+        env: plan.env.iter().cloned().collect(),
+        chosen_addresses: plan.chosen_addresses.clone(),
         ..options.to_record()
     }
 }

@@ -4,7 +4,7 @@ use std::io;
 use std::path::{Path, PathBuf, absolute};
 use std::sync::Arc;
 
-use super::case::run_case;
+use super::case::{CaseOptions, run_case};
 use super::case_setup::{
     CasePaths, ConnectedEngine, ContextBuilder, REMOVAL_TIMEOUT, WithNeighbours,
 };
@@ -318,9 +318,18 @@ impl Run<'_> {
         Ok(())
     }
 
-    /// Whether no more cases may start, because the run was stopped or `--until-fail` has found its failure.
+    /// Whether no more cases may start, because the run was stopped, `--until-fail` has found its failure, or a cluster is kept.
     pub(super) fn should_end_early(&self, summary: RunSummary) -> bool {
-        self.has_found_wanted_failure(summary) || self.stop.soft.is_cancelled()
+        self.has_found_wanted_failure(summary)
+            || self.stop.soft.is_cancelled()
+            || self.find_cluster_kept_in_pause().is_some()
+    }
+
+    pub(crate) fn find_cluster_kept_in_pause(&self) -> Option<String> {
+        self.events.read_state(|run| {
+            let case = run.finished_cases.last()?;
+            case.cluster_name.clone().filter(|_| case.is_kept_by_user())
+        })
     }
 
     /// Whether the run has `--until-fail`, and a case has failed.
@@ -350,11 +359,15 @@ impl Run<'_> {
         folder: &RunFolder,
         engine: &ConnectedEngine,
     ) -> Result<CaseResult, SetupError> {
-        let keeps_cluster = self.options.retain;
+        let options = CaseOptions {
+            retain: self.options.retain,
+            prompt: self.options.pauses.then_some(self.frontend),
+        };
         let builder = ContextBuilder {
             run_id: self.id,
             cluster_options: &self.options.cluster,
-            lifetime: if keeps_cluster {
+            // In a pause, the user may choose to keep it.
+            lifetime: if self.options.retain || self.options.pauses {
                 Lifetime::Retained
             } else {
                 Lifetime::Process
@@ -371,7 +384,7 @@ impl Run<'_> {
         let started = self.start_case(case, folder, &context.images);
         builder.warn_of_low_capacity(&context);
         // Boxed, because the steps' futures are nested almost as deeply as the compiler allows.
-        let running_case = Box::pin(run_case(&case.plan, &mut context, self.stop, keeps_cluster));
+        let running_case = Box::pin(run_case(&case.plan, &mut context, self.stop, options));
         let running_case = Box::pin(async {
             if case.plan.creates_nodes() {
                 record_starvation_during(self.events, engine.runtime.as_ref(), running_case).await

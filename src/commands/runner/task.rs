@@ -437,8 +437,7 @@ async fn run_with_timeout(
             () = task_stop.soft.cancelled(), if is_abandoned_on_stop => {}
             () = sleep(timeout) => {
                 timed_out.set(true);
-                step_stop.timed_out.cancel();
-                step_stop.soft.cancel();
+                step_stop.end_as_failed();
             }
         }
         sleep(STEP_GRACE_PERIOD).await;

@@ -5,6 +5,12 @@ endsIn: [init-endpoint-silent, api-refused, api-silent]
 explains: [endpoint-unreachable]
 stops: discovery
 signs:
+- fact: cluster-info-names-other-server
+  says: The ConfigMap cluster-info sends {node} to {old_server}, which is not the cluster's endpoint
+  repair:
+  - |
+    set `server` to https://{configured}, and wait a few seconds for the new signature:
+    kubectl -n kube-public edit configmap cluster-info
 - fact: endpoint-leads-nowhere
 - kubeadm: ["configmaps/<cluster-info|kubeadm-config> … dial tcp <127.0.0.1|[::1]>:{port}: connect: connection refused"]
   says: The endpoint leads {node} to itself, where nothing listens on port {port}

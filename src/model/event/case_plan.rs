@@ -67,6 +67,12 @@ pub struct CasePlan {
     /// The workflow of this case, with imports, variables and matrix resolved. It can be read like a file and gives the same plan.
     #[serde(deserialize_with = "without_retired_keys")]
     pub workflow: Value,
+    /// The `env` of its file, which `workflow` lacks.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub env: BTreeMap<String, String>,
+    /// The addresses that `workflow` may contain because joinder has chosen a subnet for it, by the names of their templates.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub chosen_addresses: BTreeMap<String, String>,
 }
 
 fn without_retired_keys<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Value, D::Error> {

@@ -35,6 +35,26 @@ pub struct FailureFacts {
     pub kubeadm_error: Option<String>,
     /// The node on which it failed, and all control planes; by name.
     pub nodes: BTreeMap<String, Collected<NodeFacts>>,
+    /// `None` if no API server has answered, and in records before joinder 0.8.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub stored: Option<StoredSettings>,
+}
+
+/// What a join reads from the `ConfigMap` objects `kubeadm-config` and `cluster-info`.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct StoredSettings {
+    pub control_plane_endpoint: Option<String>,
+    /// As `HOST:PORT`.
+    pub server_in_cluster_info: Option<String>,
+    pub flags_of_one_node: Vec<SharedFlag>,
+}
+
+/// A flag that etcd or the API server gets on all control-plane nodes.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct SharedFlag {
+    pub program: Program,
+    pub name: String,
+    pub value: String,
 }
 
 /// What one node knows.

@@ -28,6 +28,8 @@ pub enum IntentSource {
     Upgrade,
     /// The step `restore`.
     Restore,
+    /// The user, who works on the nodes while the case is paused.
+    Pause,
 }
 
 impl IntentSource {

@@ -30,6 +30,7 @@ struct StoredJudgement {
     evidence: Vec<u64>,
     /// `None` in an old record.
     nodes: Option<Vec<String>>,
+    own_settings: Option<String>,
     #[serde(default)]
     advice: Vec<String>,
     declaration: Option<Declaration>,
@@ -52,6 +53,7 @@ impl<'de> Deserialize<'de> for Judgement {
             expected: stored.wanted,
             actual: stored.saw,
             sentence: stored.sentence,
+            own_settings: stored.own_settings,
             evidence: stored.evidence,
             nodes: stored.nodes.unwrap_or_default(),
             advice: stored.advice,

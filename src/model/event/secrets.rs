@@ -27,6 +27,7 @@ fn remember_secrets_of_case(event: &Event) {
     let Event::CaseStarted {
         vars,
         matrix_values,
+        plan,
         ..
     } = event
     else {
@@ -35,18 +36,21 @@ fn remember_secrets_of_case(event: &Event) {
     for (name, value) in vars.iter().chain(matrix_values) {
         secret::remember_variable(name, value);
     }
+    for (name, value) in &plan.env {
+        secret::remember_variable(name, value);
+    }
     secret::remember_from(event);
 }
 
 impl CasePlan {
-    /// The recorded workflow as JSON text, from which the case can be planned again.
+    /// The recorded workflow from which the case can be planned again.
     ///
     /// The kubeadm configuration in it is a string of YAML documents. YAML would read the mask `[redacted]` there as a list, so the
     /// mask is replaced by a plain word.
-    pub fn workflow_text(&self) -> String {
+    pub fn plannable_workflow(&self) -> Value {
         let mut workflow = self.workflow.clone();
         replace_masks_in_documents(&mut workflow);
-        workflow.to_string()
+        workflow
     }
 }
 

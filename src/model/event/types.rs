@@ -10,9 +10,9 @@ use super::upstream::kubeadm_args::KubeadmArgs;
 use super::{
     ApiList, CasePlan, CheckId, ClientCall, Collected, ConfigAdaptation, EtcdMetrics, EtcdSample,
     Evidence, FaultStatus, FinalRead, Harm, Inspection, IntentSource, Judgement, KubeadmCall,
-    MarkerWrite, MemberId, NodeChange, Notice, Operation, Outcome, ProbeResult, RefusedTraffic,
-    ResourceUsage, Role, SavedLogs, SpanKind, TaskPlan, ThrottlingQuota, WatchNotice,
-    WatcherReport,
+    MarkerWrite, MemberId, NodeChange, Notice, Operation, Outcome, PauseChoice, ProbeResult,
+    RefusedTraffic, ResourceUsage, Role, SavedLogs, SpanKind, TaskPlan, ThrottlingQuota,
+    WatchNotice, WatcherReport,
 };
 use joinder_system::clock::Stamp;
 
@@ -119,7 +119,7 @@ pub enum Event {
         index: usize,
         name: String,
     },
-    /// A task ended. Published exactly once for each task, also for one that was never started.
+    /// A task ended. Published exactly once for each task, also for one that was never started, and again for each retry.
     TaskFinished {
         /// Counts from 1.
         index: usize,
@@ -212,6 +212,17 @@ pub enum Event {
     },
     /// A signal such as Ctrl-C has asked the case to stop.
     StopRequested,
+    /// The case waits for the user because of a failure. Until it resumes, all harm is intended.
+    Paused {
+        reason: String,
+        /// The task that a retry runs again; `None` after the last task of a cluster.
+        #[serde(rename = "index")]
+        task_index: Option<usize>,
+        choices: Vec<PauseChoice>,
+    },
+    Resumed {
+        choice: PauseChoice,
+    },
     /// News of a cluster that commands create.
     Watched {
         #[serde(flatten)]

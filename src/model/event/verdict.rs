@@ -111,6 +111,9 @@ pub struct Judgement {
     pub evidence: Vec<u64>,
     /// The nodes that a failure is about, the most concerned one first. Empty if it is about the whole cluster.
     pub nodes: Vec<String>,
+    /// The user's settings that have a say in a failure, as a sentence.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub own_settings: Option<String>,
     /// What to do about a failure, in order.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub advice: Vec<String>,
@@ -154,6 +157,7 @@ impl Judgement {
             sentence: None,
             evidence: Vec::new(),
             nodes: Vec::new(),
+            own_settings: None,
             advice: Vec::new(),
             declaration: None,
             shows_known_bug: false,

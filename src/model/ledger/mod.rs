@@ -1,5 +1,6 @@
 //! Ledgers: a line for each round of a case, and statistics over many rounds.
 
+pub mod comparison;
 pub mod file;
 mod skipped_lines;
 pub mod statistics;

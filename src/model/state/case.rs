@@ -5,15 +5,19 @@ use std::time::Duration;
 
 use super::explained_verdict::EvidenceLog;
 use super::{
-    CaseHistory, ExplainedVerdict, KubeadmFailure, STARVATION_CHECK, Starvation, TaskRecord,
-    WatchRecord, node_names,
+    CaseHistory, ExplainedVerdict, KubeadmFailure, OpenTimeRange, Pause, RoundFigures,
+    STARVATION_CHECK, Starvation, TaskRecord, WatchRecord, node_names,
 };
 use crate::event::failure::{FailureFacts, InstallerMistake, UnavailableComponent};
 use crate::event::{
-    ConfigAdaptation, Event, EventRecord, Evidence, INVARIANTS_TASK, INVARIANTS_TASK_INDEX,
-    Judgement, Operation, RefusedTraffic, SavedLogs, TaskPlan, UsedImage, Verdict, WatchNotice,
+    CasePlan, ConfigAdaptation, Event, EventRecord, Evidence, INVARIANTS_TASK,
+    INVARIANTS_TASK_INDEX, Judgement, Operation, RefusedTraffic, SavedLogs, TaskPlan, UsedImage,
+    Verdict, WatchNotice,
 };
 use joinder_system::clock::Stamp;
+
+/// Each cluster overloads a small machine for some seconds when it starts.
+const MIN_REPORTED_STARVATION: Duration = Duration::from_secs(15);
 
 #[derive(Clone, Debug, Default)]
 pub struct Case {
@@ -58,6 +62,8 @@ pub struct Case {
     pub has_fast_upgrades: bool,
     /// Variables set on the command line.
     pub vars: Vec<(String, String)>,
+    /// What it was run from. Of the cases that have ended, only the failed ones keep it.
+    pub recorded_plan: Option<Box<CasePlan>>,
     /// How its cluster differs from the user's configuration file, if it has one.
     pub config: Option<Box<ConfigAdaptation>>,
 
@@ -66,6 +72,7 @@ pub struct Case {
     pub time_origin: Stamp,
     pub history: CaseHistory,
     pub tasks: Vec<TaskRecord>,
+    pub pauses: Vec<Pause>,
     /// The cluster's name, with which its nodes' names begin, once it is created.
     pub cluster_name: Option<String>,
     /// The cluster that its commands create, if joinder watches one.
@@ -89,6 +96,8 @@ pub struct Case {
     /// How many other clusters have run next to its own; `None` if that is not known.
     pub neighbours: Option<usize>,
     pub starvation: Starvation,
+    /// Empty until it has ended.
+    pub figures: RoundFigures,
     /// Resources that could not be removed.
     pub leftovers: Vec<String>,
     /// `None` until it has ended.
@@ -182,6 +191,7 @@ impl Case {
             image,
             kubernetes,
             etcd,
+            recorded_plan: Some(plan.clone()),
             node_image: plan.node_image.map(|image| *image),
             upgrade_image: plan.upgrade_image.map(|image| *image),
             customizations,
@@ -193,7 +203,10 @@ impl Case {
             is_old_record,
             began: entry.time,
             time_origin,
-            tasks: tasks.into_iter().map(TaskRecord::new).collect(),
+            tasks: tasks
+                .into_iter()
+                .map(|task| TaskRecord::new(task, 1))
+                .collect(),
             ..Self::default()
         })
     }
@@ -233,6 +246,16 @@ impl Case {
     pub fn has_timed_out_by_starvation(&self) -> bool {
         self.invariants_with(Verdict::Inconclusive)
             .any(|check| check.judgement.name.is_invariant(STARVATION_CHECK))
+    }
+
+    /// Whether its figures are shown next to those of other rounds or cases.
+    pub fn is_compared(&self) -> bool {
+        self.rounds > 1 || !self.matrix_values.is_empty()
+    }
+
+    /// Whether its times are longer than usual.
+    pub fn was_overloaded(&self) -> bool {
+        self.has_timed_out_by_starvation() || self.starvation.duration() >= MIN_REPORTED_STARVATION
     }
 
     fn is_inconclusive(&self) -> bool {
@@ -360,6 +383,18 @@ impl Case {
                 self.first_failure.clone_from(failed_task);
                 self.duration = Some(*duration);
             }
+            Event::Paused {
+                reason,
+                task_index,
+                choices,
+            } => self.pauses.push(Pause {
+                time: OpenTimeRange::starting_at(entry.time),
+                reason: reason.clone(),
+                task_index: *task_index,
+                choices: choices.clone(),
+                choice: None,
+            }),
+            Event::Resumed { choice } => self.end_pause(*choice, entry.time),
             Event::InstallerErred { node, mistake } => {
                 self.installer_mistakes.push(RecordedMistake {
                     time: entry.time,
@@ -410,6 +445,9 @@ impl Case {
     /// Ends the case, even if its end was not published.
     pub(super) fn close(&mut self, time: Stamp) {
         self.duration.get_or_insert(time.since(self.began));
+        if self.status() != CaseStatus::Failed {
+            self.recorded_plan = None;
+        }
         self.evidence = EvidenceLog::default();
     }
 
@@ -479,9 +517,9 @@ impl Case {
         }
     }
 
-    /// The task with that index. If the plan of the case has none, a task with this name and without a time limit is added.
+    /// The last attempt of the task with that index. If the plan of the case has none, a task with this name and without a time limit is added.
     fn get_or_insert_task(&mut self, index: usize, name: &str) -> &mut TaskRecord {
-        if let Some(position) = self.tasks.iter().position(|task| task.plan.index == index) {
+        if let Some(position) = self.tasks.iter().rposition(|task| task.plan.index == index) {
             return &mut self.tasks[position];
         }
 
@@ -492,7 +530,7 @@ impl Case {
             ..TaskPlan::default()
         };
         let position = self.tasks.len();
-        self.tasks.push(TaskRecord::new(plan));
+        self.tasks.push(TaskRecord::new(plan, 1));
         &mut self.tasks[position]
     }
 }

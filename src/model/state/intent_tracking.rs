@@ -35,6 +35,11 @@ impl ClusterState {
                     self.forget_split();
                 }
             }
+            Event::Paused { .. } => {
+                let nodes = Vec::from_iter(self.nodes.keys().cloned());
+                self.begin_intents(&IntentSource::Pause, &nodes, Harm::VARIANTS, self.now);
+            }
+            Event::Resumed { .. } => self.end_intents(&IntentSource::Pause, None),
             Event::Restored {} => self.discard_writes(&IntentSource::Restore, self.last_backup()),
             Event::OperationFinished {
                 operation: Operation::Delete,

@@ -16,6 +16,20 @@ impl Case {
             .unwrap_or(self.began)
     }
 
+    /// The end of the last successful `kubeadm init` up to `time`, or else the start of the case. Components log errors until then, in any
+    /// cluster.
+    pub fn end_of_start_before(&self, time: Stamp) -> Stamp {
+        let commands = self.history.commands.iter();
+        commands
+            .filter(|command| {
+                command.has_succeeded() && command.args().subcommand() == Some("init")
+            })
+            .filter_map(|command| Some(command.end.as_ref()?.time))
+            .filter(|end| *end <= time)
+            .max()
+            .unwrap_or(self.began)
+    }
+
     /// An `init` does not: it also succeeds with an endpoint that leads nowhere.
     fn shows_healthy_cluster(&self, task: &TaskRecord) -> bool {
         let judgements = || task.verdicts.iter().map(|check| &check.judgement);

@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use super::{Case, CaseStatus, ClusterState, WatchedClusterState};
+use super::{Case, CaseStatus, ClusterState, RoundFigures, WatchedClusterState};
 use crate::event::{Event, EventRecord, WatchNotice};
-use joinder_system::clock::Stamp;
+use joinder_system::clock::{Stamp, to_millis};
 
 /// Maximum number of notes and warnings that are kept.
 const MAX_NOTES: usize = 200;
@@ -181,6 +181,15 @@ impl RunState {
             return;
         };
         case.close(time);
+        let write_gap = self.cluster.etcd_write_gap.longest();
+        case.figures = RoundFigures {
+            new_members: self
+                .clusters()
+                .flat_map(ClusterState::measure_new_members)
+                .collect(),
+            write_gap_ms: write_gap.map(|gap| to_millis(gap.range.duration())),
+            is_overloaded: case.was_overloaded(),
+        };
         self.just_ended_case_index = Some(self.finished_cases.len());
         self.finished_cases.push(case);
     }

@@ -15,6 +15,8 @@ const MAX_LAST_LINES: usize = 20;
 #[derive(Clone, Debug)]
 pub struct TaskRecord {
     pub plan: TaskPlan,
+    /// Counts from 1. Each attempt has a record of its own, with the same index.
+    pub attempt: u32,
     pub state: TaskState,
     /// The verdicts on its expectations.
     pub verdicts: Vec<ExplainedVerdict>,
@@ -44,9 +46,10 @@ pub enum TaskState {
 }
 
 impl TaskRecord {
-    pub(super) fn new(plan: TaskPlan) -> Self {
+    pub(super) fn new(plan: TaskPlan, attempt: u32) -> Self {
         Self {
             plan,
+            attempt,
             state: TaskState::Waiting,
             verdicts: Vec::new(),
             last_lines: VecDeque::new(),

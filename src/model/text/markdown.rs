@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use super::style::{make_printable, one_line};
+use super::style::{display_width, fit_to_width, make_printable, one_line};
 
 const MIN_SPAN_BACKTICKS: usize = 1;
 const MIN_BLOCK_BACKTICKS: usize = 3;
@@ -101,6 +101,27 @@ pub fn folded(summary: &str, body: &str) -> String {
 fn backtick_fence(code: &str, min_length: usize) -> String {
     let longest_run = code.split(|c| c != '`').map(str::len).max().unwrap_or(0);
     "`".repeat(min_length.max(longest_run + 1))
+}
+
+/// A table that is also readable as plain text. The first row is its head, and the cells are Markdown already.
+pub fn aligned_table(rows: &[Vec<String>]) -> String {
+    let column_count = rows.first().map_or(0, Vec::len);
+    let width_of = |column: usize| rows.iter().map(|row| display_width(&row[column])).max();
+    let widths: Vec<usize> = (0..column_count).filter_map(width_of).collect();
+
+    let mut text = String::new();
+    for (index, row) in rows.iter().enumerate() {
+        let cells = row.iter().zip(&widths);
+        let cells: Vec<String> = cells
+            .map(|(cell, width)| fit_to_width(cell, *width))
+            .collect();
+        let _ = writeln!(text, "| {} |", cells.join(" | "));
+        if index == 0 {
+            let rules: Vec<String> = widths.iter().map(|width| "-".repeat(width + 2)).collect();
+            let _ = writeln!(text, "|{}|", rules.join("|"));
+        }
+    }
+    text
 }
 
 #[cfg(test)]

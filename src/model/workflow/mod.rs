@@ -6,6 +6,7 @@ pub mod expand;
 pub mod file;
 pub mod limits;
 mod value;
+mod yaml_text;
 
 pub use expand::{ARTIFACTS_PLACEHOLDER, AxisValue, CaseFilter, ReleaseLabels, is_release_label};
 pub use file::{Findings, KeyPath, Problems, closest_name};
@@ -16,3 +17,4 @@ pub use value::{
     SelectorError, SelectorTerm, Size, Timeouts, VersionConstraint,
 };
 pub use value::{as_text, value_name};
+pub use yaml_text::to_yaml;

@@ -48,7 +48,7 @@ pub fn diagnoses_of_account(case: &Case) -> Option<Vec<Diagnosis>> {
     let command = find_command(case, failure, &nodes);
 
     let mut diagnoses = diagnose_failure(case, failure, command, &nodes);
-    if command.is_none() {
+    if command.is_none() || find_stopped_command(case, failure, &nodes).is_some() {
         // The others would be questions about an error that kubeadm has not had.
         diagnoses.retain(|diagnosis| !diagnosis.causes().is_empty());
     }
@@ -64,6 +64,22 @@ fn list_failures_to_account_for(case: &Case) -> Vec<Failure<'_>> {
         failures.extend(find_interrupted_failure(case));
     }
     failures
+}
+
+/// Of what has failed since the pause before the current one.
+pub(crate) fn account_of_pause(case: &Case) -> Option<Account> {
+    let Some(resumed) = case.pauses.iter().rev().find_map(|pause| pause.time.end) else {
+        return account_of(case);
+    };
+    let mut failures = list_failures(case);
+    failures.retain(|failure| failure.time >= resumed);
+
+    // These were collected at the first failure.
+    Some(Account {
+        logged: Vec::new(),
+        offline: Vec::new(),
+        ..build(case, &failures)?
+    })
 }
 
 pub(crate) fn account_of_known_failure(case: &Case) -> Option<Account> {
@@ -239,7 +255,26 @@ fn find_command<'a>(
     nodes: &[String],
 ) -> Option<&'a KubeadmCommand> {
     let in_headline = list_commands_in_headline(case, failure).first().copied();
-    in_headline.or_else(|| find_related_command(case, failure, concerned_nodes(failure, nodes)))
+    let nodes = concerned_nodes(failure, nodes);
+    in_headline
+        .or_else(|| find_related_command(case, failure, nodes))
+        .or_else(|| find_stopped_command(case, failure, nodes))
+}
+
+/// The kubeadm on one of these nodes that a violated invariant has cut short.
+fn find_stopped_command<'a>(
+    case: &'a Case,
+    failure: Failure<'_>,
+    nodes: &[String],
+) -> Option<&'a KubeadmCommand> {
+    let violation = failure
+        .check
+        .filter(|_| failure.task.is_some_and(TaskRecord::is_unfinished))?;
+    case.history.commands.iter().rfind(|command| {
+        let was_cut_short =
+            (command.end.iter()).any(|end| end.exit_code.is_none() && end.time >= violation.time);
+        was_cut_short && command.began <= violation.time && includes_node(nodes, &command.node)
+    })
 }
 
 /// A headline that names no node, such as that of a timeout, gets a component that did not work. The others depend on etcd.

@@ -13,7 +13,7 @@ mod refused_traffic;
 mod sentence;
 
 pub use build::{account_of, diagnoses_of_account};
-pub(crate) use build::{account_of_known_failure, describe_briefly};
+pub(crate) use build::{account_of_known_failure, account_of_pause, describe_briefly};
 pub(crate) use components::quoted_errors;
 pub(crate) use failures::{Failure, list_failures};
 pub use old_ledger::account_of_reason;

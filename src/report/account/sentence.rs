@@ -26,7 +26,7 @@ const VIOLATIONS: [(&str, &str); 30] = [
     ),
     (
         "initial-cluster",
-        "kubeadm gave etcd on {node} a wrong --initial-cluster",
+        "etcd on {node} has a wrong --initial-cluster",
     ),
     ("data-equal", "etcd's voters have different data"),
     ("cause", "kubeadm's error on {node} does not name its cause"),
@@ -112,7 +112,7 @@ impl Sentence {
 }
 
 pub(crate) fn describe_failed_check(judgement: &Judgement) -> Sentence {
-    let sentence = match &judgement.sentence {
+    let mut sentence = match &judgement.sentence {
         Some(text) => Sentence::from_text(text),
         None => fill_template(
             find_template(&judgement.name),
@@ -120,6 +120,10 @@ pub(crate) fn describe_failed_check(judgement: &Judgement) -> Sentence {
             &judgement.actual,
         ),
     };
+    // Later details are given up first.
+    sentence
+        .details
+        .splice(0..0, judgement.own_settings.clone());
     Sentence {
         nodes: judgement.nodes.clone(),
         advice: judgement.advice.clone(),

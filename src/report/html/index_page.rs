@@ -6,9 +6,11 @@ use serde::Serialize;
 
 use super::CASE_PAGE_FILE;
 use super::case_outcome::CaseOutcome;
+use super::comparison_plots::{PlotGroup, plot_comparison};
 use super::templates::render_template;
 use crate::account::account_of;
 use joinder_model::event::Verdict;
+use joinder_model::ledger::comparison::Comparison;
 use joinder_model::state::{Case, RunState};
 use joinder_system::clock::human_duration;
 
@@ -17,6 +19,7 @@ struct IndexView<'a> {
     title: String,
     sentence: String,
     cases: Vec<CaseRow<'a>>,
+    comparison: Vec<PlotGroup>,
 }
 
 #[derive(Serialize)]
@@ -42,6 +45,7 @@ pub(crate) fn render_index(run: &RunState, damage: Option<&str>) -> io::Result<V
     let end = describe_run_end(run);
 
     let view = IndexView {
+        comparison: plot_comparison(&Comparison::of_run(run)),
         title: format!("run {run_id}"),
         sentence: format!("{} of {planned} cases ran; {end}.", cases.len()),
         cases: cases

@@ -10,6 +10,7 @@ mod badge;
 mod case_outcome;
 mod case_page;
 mod cluster_lanes;
+mod comparison_plots;
 mod css_class;
 mod findings;
 mod highlights;

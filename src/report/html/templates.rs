@@ -8,9 +8,10 @@ use serde::Serialize;
 
 use joinder_model::text::style::make_printable;
 
-const TEMPLATES: [(&str, &str); 7] = [
+const TEMPLATES: [(&str, &str); 8] = [
     ("page.html", include_str!("page.html")),
     ("index.html", include_str!("index.html")),
+    ("comparison.html", include_str!("comparison.html")),
     ("search.html", include_str!("search.html")),
     ("base.html", include_str!("base.html")),
     ("timeline.html", include_str!("timeline.html")),

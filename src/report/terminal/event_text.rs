@@ -116,6 +116,9 @@ fn progress_line(event: &Event) -> Option<StyledLine> {
             ..
         } => task_end_line(name, outcome, *counts_as_failure, *duration),
         Event::Cleaned { removed, leftovers } => cleanup_line(removed.len(), leftovers),
+        Event::Resumed { choice } => {
+            StyledLine::warning(format!("  end of the pause: {}", choice.description()))
+        }
         Event::Note { text } => StyledLine::faint(format!("  {text}")),
         Event::Warning { text } => StyledLine::warning(format!("  warning: {text}")),
         _ => return None,

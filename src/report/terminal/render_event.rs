@@ -2,6 +2,7 @@
 
 use super::event_text::{case_end_line, event_line, problem_lines};
 use super::output_mode::{LogReader, OutputMode, View};
+use super::pause::render_pause;
 use crate::case_queries::{find_task, is_one_of_several_cases, was_running_at};
 use crate::ci::github;
 use crate::ci::gitlab::Section;
@@ -55,6 +56,11 @@ pub(crate) fn render_event(entry: &EventRecord, run: &RunState, mode: OutputMode
             }
         }
         text += &render_last_output(task, &indent, mode);
+    }
+    if let (Event::Paused { .. }, Some(case)) = (&entry.event, &run.current_case)
+        && let Some(pause) = case.current_pause()
+    {
+        text += &render_pause(pause, case, &run.cluster, mode.use_colour);
     }
     text
 }

@@ -2,10 +2,12 @@
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use super::event_text::case_end_line;
 use super::output_mode::View;
+use super::pause::describe_ended_pause;
+use super::rows::{LABEL_WIDTH, account_lines, labelled_line};
 use crate::account::{account_of, describe_failed_check};
 use crate::artifacts::ArtifactsError;
 use crate::case_queries::{
@@ -17,10 +19,12 @@ use crate::failed_calls::describe_failed_calls;
 use crate::mirror_pod_wait::{MIRROR_POD_REASON, describe_mirror_pod_waits};
 use crate::node_times::NodeTimes;
 use crate::overload::describe_overload;
+use crate::repro::{REPRO_FILE, has_repro};
 use crate::tolerated_failure::{ToleratedFailure, has_failed_as_expected, has_tolerated_failure};
 use crate::watch_summary::{describe_etcd_memory, describe_watch, is_watch_incomplete};
 use joinder_diagnosis::Row;
 use joinder_model::event::{CheckId, Outcome, Verdict};
+use joinder_model::ledger::comparison::Comparison;
 use joinder_model::ledger::statistics;
 use joinder_model::state::{
     Case, CaseStatus, ClusterState, ExplainedVerdict, LongestWriteGap, RunEnd, RunState,
@@ -33,8 +37,6 @@ use joinder_model::text::style::{
 };
 use joinder_system::clock::human_duration;
 
-/// Width of the first column, which says what a line is about.
-const LABEL_WIDTH: usize = 12;
 /// With its label, a shortened line has 120 columns.
 const MAX_TEXT_WIDTH: usize = 120 - LABEL_WIDTH - 1;
 const MAX_SHORTENED_LINES: usize = 2;
@@ -67,6 +69,7 @@ pub(crate) fn render_summary(
 
     summary.add_overload();
     summary.add_node_times();
+    summary.add_comparison();
     summary.add_config_adaptations();
     summary.add_cases();
     if let Some(artifacts) = artifacts {
@@ -101,10 +104,7 @@ struct Summary<'a> {
 
 impl Summary<'_> {
     fn add_line(&mut self, tone: Tone, label: &str, text: &str) {
-        self.lines.push(StyledLine::new(
-            tone,
-            format!("{label:<LABEL_WIDTH$} {}", indent_past_labels(text)),
-        ));
+        self.lines.push(labelled_line(tone, label, text));
     }
 
     fn end_paragraph(&mut self) {
@@ -191,6 +191,15 @@ impl Summary<'_> {
                 }
                 self.end_paragraph();
             }
+        }
+    }
+
+    /// It comes before the failures, so that those stay in view.
+    fn add_comparison(&mut self) {
+        if self.has_several_cases {
+            let tables = Comparison::of_run(self.run).to_markdown();
+            self.lines.extend(tables.lines().map(StyledLine::plain));
+            self.end_paragraph();
         }
     }
 
@@ -423,20 +432,16 @@ impl Summary<'_> {
         if let Some(account) = account {
             self.add_account(&account);
         }
+        for text in (case.pauses.iter()).filter_map(|pause| describe_ended_pause(pause, case)) {
+            self.add_line(Tone::Warning, "paused", &text);
+        }
     }
 
     fn add_account(&mut self, account: &Account) {
         if !self.has_several_cases {
             self.end_paragraph();
         }
-        for line in account.lines() {
-            let tone = match line.label {
-                Account::HEADLINE_LABEL => Tone::Bad,
-                "cause" => Tone::Warning,
-                _ => Tone::Plain,
-            };
-            self.add_line(tone, line.label, &line.text);
-        }
+        self.lines.extend(account_lines(account));
         if !self.has_several_cases {
             self.end_paragraph();
         }
@@ -546,9 +551,23 @@ impl Summary<'_> {
 
     fn add_artifacts(&mut self, artifacts: &Result<PathBuf, ArtifactsError>) {
         match artifacts {
-            Ok(path) => self.add_line(Tone::Plain, "artifacts", &path.display().to_string()),
+            Ok(path) => {
+                self.add_line(Tone::Plain, "artifacts", &path.display().to_string());
+                self.add_repro_files(path);
+            }
             Err(error) => self.add_line(Tone::Bad, "artifacts", &format!("incomplete: {error}")),
         }
+    }
+
+    fn add_repro_files(&mut self, run_dir: &Path) {
+        let mut cases = self.run.cases().filter(|case| has_repro(case));
+        let folder = match (cases.next(), cases.next()) {
+            (None, _) => return,
+            (Some(only), None) => only.folder.as_str(),
+            (Some(_), Some(_)) => "*",
+        };
+        let path = run_dir.join(folder).join(REPRO_FILE);
+        self.add_line(Tone::Plain, "repro", &path.display().to_string());
     }
 
     fn add_statistics(&mut self) {
@@ -606,12 +625,6 @@ fn describe_check(check: &ExplainedVerdict) -> String {
     // The evidence for a pass is not printed, so name the events in which it can be found.
     let numbers: Vec<String> = judgement.evidence.iter().map(u64::to_string).collect();
     format!("{text} (events {})", numbers.join(", "))
-}
-
-/// Indents all lines of a text but the first, so that they start to the right of the column of labels.
-fn indent_past_labels(text: &str) -> String {
-    let indent = " ".repeat(LABEL_WIDTH + 1);
-    text.replace('\n', &format!("\n{indent}"))
 }
 
 /// Names the invariants that do not apply, each with its reason unless there are many.

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use super::own_settings::OwnSettings;
 use super::watched_cluster::WatchedClusterChecks;
 use super::{CaseSetup, Invariant, Invariants, Rule, RuleContext, RuleResult, Violation};
 use joinder_model::event::upstream::timeout::reports_timeout;
@@ -23,6 +24,7 @@ pub struct InvariantChecker {
     violated: BTreeSet<Invariant>,
     setup: CaseSetup,
     settings: Invariants,
+    own_settings: OwnSettings,
     /// `None` unless commands create the cluster.
     watched: Option<WatchedClusterChecks>,
 }
@@ -57,6 +59,7 @@ impl InvariantChecker {
             watched: setup.watch.clone().map(WatchedClusterChecks::new),
             setup,
             settings: settings.clone(),
+            own_settings: OwnSettings::default(),
         }
     }
 
@@ -69,6 +72,8 @@ impl InvariantChecker {
             self.setup.has_external_etcd = watched.has_external_etcd();
             self.setup.has_etcd_services = watched.has_external_etcd();
         }
+
+        self.own_settings.apply(&record.event);
 
         let mut violated = Vec::new();
         for (invariant, rule) in &mut self.rules {
@@ -179,9 +184,18 @@ impl InvariantChecker {
         }
     }
 
+    fn name_own_settings(&self, verdict: &mut InvariantVerdict) {
+        let (flags, judgement) = (verdict.invariant.info().etcd_flags, &mut verdict.judgement);
+        let node = verdict.node.as_deref().unwrap_or_default();
+        if judgement.verdict == Verdict::Fail {
+            judgement.own_settings = self.own_settings.describe(flags, node);
+        }
+    }
+
     /// Turns what was found into what it means for the case.
     fn apply_settings(&self, mut verdicts: Vec<InvariantVerdict>) -> Vec<InvariantVerdict> {
         for verdict in &mut verdicts {
+            self.name_own_settings(verdict);
             if self.watched.is_some() && verdict.invariant == Invariant::AliveAtEnd {
                 verdict.judgement.expected = super::watched_quorum::REQUIREMENT.into();
             }

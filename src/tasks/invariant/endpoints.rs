@@ -17,6 +17,7 @@ pub(super) const INFO: InvariantInfo = InvariantInfo {
     origin: "kubernetes/kubeadm#3287",
     excused_by_known_join_failure: true,
     needs_kubeadm_events: true,
+    etcd_flags: &["advertise-client-urls"],
     ..InvariantInfo::DEFAULTS
 };
 

@@ -8,6 +8,7 @@ pub(super) const INFO: InvariantInfo = InvariantInfo {
     inconclusive_if: "etcd's sockets could not be found, or did not respond",
     origin: "whoever can use etcd can read every Secret",
     needs_inspection: true,
+    etcd_flags: &["client-cert-auth", "trusted-ca-file", "listen-client-urls"],
     ..InvariantInfo::DEFAULTS
 };
 

@@ -10,6 +10,7 @@ pub(super) const INFO: InvariantInfo = InvariantInfo {
     inconclusive_if: "etcd's files could not be found",
     origin: "a member that loses its data with its container cannot start again",
     needs_inspection: true,
+    etcd_flags: &["data-dir"],
     ..InvariantInfo::DEFAULTS
 };
 

@@ -17,6 +17,7 @@ pub(super) const INFO: InvariantInfo = InvariantInfo {
     inconclusive_if: "a join succeeded, and its manifest or its member was not seen; or several members were added between two samples",
     origin: "kubernetes/kubeadm#2005, #2095",
     needs_kubeadm_events: true,
+    etcd_flags: &["initial-cluster", "name", "initial-advertise-peer-urls"],
     ..InvariantInfo::DEFAULTS
 };
 

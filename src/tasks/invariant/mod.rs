@@ -33,6 +33,7 @@ mod no_etcd_crash;
 mod nothing_left;
 mod one_cluster;
 mod one_leader;
+mod own_settings;
 mod pod_logs;
 mod probe_rule;
 mod prober;

@@ -17,6 +17,11 @@ pub(super) const INFO: InvariantInfo = InvariantInfo {
     origin: "k0sproject/k0s#5149, gardener/etcd-druid#361, etcd-io/etcd#19307",
     advice: "keep an installer from resetting a node that still has the cluster's data",
     needs_all_samples: true,
+    etcd_flags: &[
+        "initial-cluster",
+        "initial-cluster-state",
+        "force-new-cluster",
+    ],
     ..InvariantInfo::DEFAULTS
 };
 

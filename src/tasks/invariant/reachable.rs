@@ -13,6 +13,12 @@ pub(super) const INFO: InvariantInfo = InvariantInfo {
     inconclusive_if: "the URLs could not be read, another control-plane node could not be asked, or there was no response on a busy machine",
     origin: "later joins, upgrades and resets use these URLs",
     needs_inspection: true,
+    etcd_flags: &[
+        "advertise-client-urls",
+        "initial-advertise-peer-urls",
+        "listen-client-urls",
+        "listen-peer-urls",
+    ],
     ..InvariantInfo::DEFAULTS
 };
 

@@ -23,6 +23,8 @@ pub struct InvariantInfo {
     pub advice: &'static str,
     /// The harm that a violation shows, done in the last seconds to the nodes that it names. A violation may tell its own instead.
     pub harm: Option<Harm>,
+    /// The flags of etcd that decide whether it holds. A violation names those that the user has set.
+    pub etcd_flags: &'static [&'static str],
     /// Does a violation stop the workflow's ordinary tasks? Not useful if the task fails anyway.
     pub ends_tasks: bool,
     /// Does its probe ignore what is slow or silent? A busy machine then explains no failure.
@@ -45,6 +47,7 @@ impl InvariantInfo {
     /// The values that most invariants use.
     pub(super) const DEFAULTS: Self = Self {
         number: None,
+        etcd_flags: &[],
         requirement: "",
         evidence: "",
         tolerance: "none",

@@ -10,6 +10,7 @@ use serde_json::{Map, Value, json};
 use super::cluster_planner::{
     ClusterError, ClusterInputs, ClusterPlan, plan_cluster, set_pod_subnets,
 };
+use super::cluster_values::list_addresses;
 use super::join_flags::check_join_flags;
 use super::task_lines::find_task_lines;
 use super::{
@@ -25,6 +26,7 @@ use joinder_cluster::Topology;
 use joinder_cluster::kubeadm::version_rules::VersionError;
 use joinder_containers::image::version::VersionRequest;
 use joinder_model::event::{ClusterWatch, JobKind};
+use joinder_model::workflow::expand::ClusterValues;
 use joinder_model::workflow::file::{Problem, Sources, YamlNode, decode};
 use joinder_model::workflow::{ClusterSpec, Findings, KeyPath, Load, OrderedMap, Scalar};
 
@@ -171,7 +173,13 @@ pub(super) fn plan_case(
         None => Vec::new(),
     };
 
+    let chosen_addresses = match workflow.cluster.subnet {
+        Some(_) => ClusterValues::new(),
+        None => list_addresses(&topology),
+    };
+
     let mut plan = Plan {
+        chosen_addresses,
         task_lines: find_task_lines(&workflow.tasks, &KeyPath::default(), &findings),
         workflow: standalone,
         language: Language::V2,

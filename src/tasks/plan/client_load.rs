@@ -8,7 +8,11 @@ use joinder_model::workflow::{Findings, KeyPath, Load, Size};
 const RATES: RangeInclusive<u32> = 1..=1_000;
 /// A value must have room for its number.
 const VALUE_SIZES: RangeInclusive<Size> = Size(16)..=Size(64 << 10);
-const PRELOAD_SIZES: RangeInclusive<Size> = Size(10 << 20)..=Size(1 << 30);
+const MAX_PRELOAD: Size = Size(1 << 30);
+/// etcd takes requests of up to 1.5 MiB.
+const PRELOAD_VALUE_SIZES: RangeInclusive<Size> = Size(16)..=Size(1 << 20);
+/// More would not be written before `init` gives up.
+const MAX_PRELOAD_KEYS: u64 = 1 << 18;
 /// Of one writer. In an hour, that is a tenth of etcd's quota (2 GiB, since kubeadm sets none).
 const MAX_BYTES_PER_SECOND: Size = Size(64 << 10);
 
@@ -31,19 +35,37 @@ pub(super) fn check_load(load: &Load, findings: &mut Findings<'_>) {
 
     check_value_size(load, &path.key("valueSize"), findings);
 
-    if let Some(preload) = load.preload {
-        check_preload(preload, &path.key("preload"), findings);
-    }
+    check_preload(load, &path, findings);
 }
 
-fn check_preload(preload: Size, path: &KeyPath, findings: &mut Findings<'_>) {
-    if !PRELOAD_SIZES.contains(&preload) {
-        let message = format!(
-            "{preload} is not between {} and {}",
-            PRELOAD_SIZES.start(),
-            PRELOAD_SIZES.end()
+fn check_preload(load: &Load, path: &KeyPath, findings: &mut Findings<'_>) {
+    let value_path = path.key("preloadValueSize");
+    let Some(preload) = load.preload else {
+        if load.preload_value_size.is_some() {
+            findings.report(&value_path, "`preloadValueSize` needs `preload`");
+        }
+        return;
+    };
+
+    let value_size = load.effective_preload_value_size();
+    if preload > MAX_PRELOAD {
+        findings.report(
+            &path.key("preload"),
+            format!("{preload} is more than {MAX_PRELOAD}"),
         );
-        findings.report(path, message);
+    } else if !PRELOAD_VALUE_SIZES.contains(&value_size) {
+        let (min, max) = PRELOAD_VALUE_SIZES.into_inner();
+        findings.report(
+            &value_path,
+            format!("`preloadValueSize` must be {min} to {max}"),
+        );
+    } else if preload.bytes().div_ceil(value_size.bytes()) > MAX_PRELOAD_KEYS {
+        let min_size = Size(preload.bytes().div_ceil(MAX_PRELOAD_KEYS));
+        findings.report_with_help(
+            &value_path,
+            format!("{preload} in values of {value_size} are more than {MAX_PRELOAD_KEYS} keys"),
+            format!("use values of more than {min_size}, or less data"),
+        );
     }
 }
 
@@ -54,6 +76,7 @@ fn report_settings_of_disabled_load(load: &Load, path: &KeyPath, findings: &mut 
         ("rate", load.rate.is_some()),
         ("valueSize", load.value_size.is_some()),
         ("preload", load.preload.is_some()),
+        ("preloadValueSize", load.preload_value_size.is_some()),
     ] {
         if is_set {
             findings.report(

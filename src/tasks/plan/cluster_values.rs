@@ -1,9 +1,12 @@
 //! The values of `{{ .cluster.… }}` for one case.
 
+use std::net::IpAddr;
+
 use super::cluster_planner::{ClusterInputs, plan_cluster};
 use joinder_cluster::{
-    ClusterNetwork, ConfiguredEndpoint, FIRST_NODE_INDEX, Host, PlannedNode, url_host,
+    ClusterNetwork, ConfiguredEndpoint, FIRST_NODE_INDEX, Host, PlannedNode, Topology, url_host,
 };
+use joinder_containers::engine::api::Subnet;
 use joinder_model::workflow::expand::ClusterValues;
 use joinder_model::workflow::file::{YamlNode, decode};
 use joinder_model::workflow::{ClusterSpec, Endpoint, IpVersion};
@@ -19,22 +22,48 @@ pub(super) fn find_cluster_values(
     let spec = decode_cluster_section(workflow)?;
     let topology = plan_cluster(spec, inputs).ok()?.topology;
     // Planning has chosen a subnet, because `inputs` says that templates need the addresses.
+    let mut values = list_values_in_subnet(&topology)?;
+
+    // With any other kind, a workflow needs joinder's endpoint to point its own name or proxy at it.
+    if !topology.is_etcd_only()
+        && topology.network.endpoint == Endpoint::Own
+        && let Some(endpoint) = ConfiguredEndpoint::from_spec(&topology.spec)
+    {
+        replace_endpoint_values(&mut values, &endpoint);
+    }
+    Some(values)
+}
+
+/// The values that would be different in another subnet.
+pub(super) fn list_addresses(topology: &Topology) -> ClusterValues {
+    let mut values = list_values_in_subnet(topology).unwrap_or_default();
+    values.retain(|name, value| name.starts_with("subnet.") || value.parse::<IpAddr>().is_ok());
+    values
+}
+
+fn list_values_in_subnet(topology: &Topology) -> Option<ClusterValues> {
     let network = topology.network_in(topology.subnet?);
 
     let mut values = ClusterValues::new();
+    insert_subnet_values(&mut values, &network);
     for node in &topology.nodes {
         insert_node_values(&mut values, node, &network);
     }
     if !topology.is_etcd_only() {
         insert_endpoint_values(&mut values, &network);
-        // With any other kind, a workflow needs joinder's endpoint to point its own name or proxy at it.
-        if topology.network.endpoint == Endpoint::Own
-            && let Some(endpoint) = ConfiguredEndpoint::from_spec(&topology.spec)
-        {
-            replace_endpoint_values(&mut values, &endpoint);
-        }
     }
     Some(values)
+}
+
+/// Inserts what all addresses begin with: `10.213.7` and `fd00:10:213:7`.
+fn insert_subnet_values(values: &mut ClusterValues, network: &ClusterNetwork) {
+    let Subnet([a, b, c]) = network.subnet;
+    values.insert("subnet.ipv4Prefix".to_owned(), format!("{a}.{b}.{c}"));
+    if network.options.ip_family.has_ipv6() {
+        let first_address = network.subnet.ipv6_address(0).to_string();
+        let prefix = first_address.trim_end_matches(':').to_owned();
+        values.insert("subnet.ipv6Prefix".to_owned(), prefix);
+    }
 }
 
 fn decode_cluster_section(workflow: &YamlNode) -> Option<ClusterSpec> {

@@ -156,7 +156,7 @@ impl TaskChecker<'_> {
                 "replace `etcd.members` with `controlPlanes`",
             );
         }
-        if self.load.preload.is_some() && !self.cluster.is_initialized() {
+        if self.load.effective_preload().is_some() && !self.cluster.is_initialized() {
             findings.report_with_help(
                 &path,
                 "`load.preload` is only written by `init`",

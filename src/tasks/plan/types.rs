@@ -91,6 +91,8 @@ pub struct Plan {
     pub task_lines: BTreeMap<usize, TaskLines>,
     /// The case as a standalone workflow; null for kinder's workflows and for cases without a file.
     pub workflow: serde_json::Value,
+    /// The addresses that `workflow` may contain because joinder has chosen a subnet for it, by the names of their templates.
+    pub chosen_addresses: BTreeMap<String, String>,
     /// Warnings about single lines of its files. Each begins with `FILE:LINE`.
     pub line_warnings: Vec<String>,
     /// How a user's configuration file was adapted, if the cluster has one.

@@ -19,6 +19,8 @@ use joinder_model::workflow::{Findings, KeyPath, OrderedMap, Scalar, Selector};
 use joinder_system::secret::Redactor;
 use joinder_system::shell;
 
+const MAX_COMMAND_IN_ERROR: usize = 60;
+
 /// Runs a command in nodes, one node after the other up to the first failure.
 ///
 /// ```yaml
@@ -176,7 +178,15 @@ impl ExecCommand {
     /// How errors name the command on this node.
     fn label(&self, node: &Node, redactor: &Redactor) -> String {
         match self {
-            Self::Command(argv) => format!("{} on {}", redactor.redact(&argv.join(" ")), node.name),
+            Self::Command(argv) => {
+                let command = redactor.redact(&argv.join(" "));
+                // A headline ends at the first of these, and must have room for the exit code.
+                if command.contains([';', '\n']) || command.len() > MAX_COMMAND_IN_ERROR {
+                    format!("the command on {}", node.name)
+                } else {
+                    format!("{command} on {}", node.name)
+                }
+            }
             Self::Script(_) => format!("the script on {}", node.name),
         }
     }

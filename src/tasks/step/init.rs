@@ -22,10 +22,11 @@ use joinder_cluster::{
     Cluster, FIRST_CONTROL_PLANE, NodeSetup, PartialCluster, Topology, member_list,
 };
 use joinder_model::event::Operation;
+use joinder_model::state::TIME_TO_NEXT_USAGE;
 use joinder_model::workflow::{Endpoint, Findings, KeyPath, Load, Size};
 use joinder_system::clock::{Stamp, human_duration};
 use joinder_system::stop::Stop;
-use joinder_system::wait::{FOREVER, WaitOptions};
+use joinder_system::wait::{FOREVER, WaitOptions, pause};
 
 /// On a slow disk, the largest preload takes two minutes.
 const PRELOAD_TIMEOUT: Duration = Duration::from_mins(5);
@@ -288,8 +289,9 @@ async fn start_client_load(
         return Ok(());
     };
 
-    if let Some(size) = load.preload {
-        write_preload(context, cluster, size, stop).await?;
+    if let Some(size) = load.effective_preload() {
+        let value_size = load.effective_preload_value_size();
+        write_preload(context, cluster, size, value_size, stop).await?;
     }
 
     let settings = load_settings(context, load);
@@ -313,6 +315,7 @@ async fn write_preload(
     context: &CaseContext,
     cluster: &Cluster,
     size: Size,
+    value_size: Size,
     stop: &Stop,
 ) -> Result<()> {
     let began = Stamp::now();
@@ -325,6 +328,7 @@ async fn write_preload(
         etcd: LoadSettings::etcd_access(first),
         prefix: format!("{}preload/", LoadSettings::key_prefix(&context.run_id)),
         bytes: size.bytes(),
+        value_bytes: value_size.bytes(),
     };
 
     let result = tokio::select! {
@@ -339,5 +343,6 @@ async fn write_preload(
     context
         .events
         .note(format!("put {size} into etcd's store in {elapsed}"));
-    Ok(())
+    // Otherwise the end of the preload would count as a cost of the first new member.
+    Ok(pause("a sample of etcd's usage", TIME_TO_NEXT_USAGE, &stop.soft).await?)
 }

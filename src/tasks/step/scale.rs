@@ -125,6 +125,10 @@ impl RunStep for Scale {
             reset_and_delete_node(context, &node, task.stop).await?;
         }
 
+        if new_nodes.is_empty() && context.is_retry {
+            let nodes = nodes_of_last_joins(context)?;
+            return join_in_order(context, &nodes, self.order, task.stop).await;
+        }
         if new_nodes.is_empty() {
             return Ok(());
         }
@@ -195,12 +199,33 @@ pub(super) async fn add_and_join_nodes(
     stop: &Stop,
 ) -> Result<()> {
     let nodes = add_nodes(context, topology, new_nodes, stop).await?;
+    join_in_order(context, &nodes, order, stop).await
+}
 
+/// The nodes on which the last kubeadm was a join, whatever its result. Those that an earlier attempt has created are among them.
+fn nodes_of_last_joins(context: &CaseContext) -> Result<Vec<Arc<Node>>> {
+    let mut nodes = context.cluster()?.nodes.clone();
+    context.events.read_state(|run| {
+        nodes.retain(|node| {
+            let state = run.cluster.nodes.get(&node.name);
+            let last_run = state.and_then(|state| state.kubeadm_runs.last());
+            last_run.is_some_and(|run| run.command == "join")
+        });
+    });
+    Ok(nodes)
+}
+
+async fn join_in_order(
+    context: &CaseContext,
+    nodes: &[Arc<Node>],
+    order: Order,
+    stop: &Stop,
+) -> Result<()> {
     let join = Join {
         order,
         ..Join::default()
     };
-    join.join_nodes(context, &context.cluster()?, &nodes, stop)
+    join.join_nodes(context, &context.cluster()?, nodes, stop)
         .await
 }
 

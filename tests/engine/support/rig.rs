@@ -10,7 +10,7 @@ use joinder_cluster::kubeadm::overrides::KubeadmOverrides;
 use joinder_cluster::node::FileOverrides;
 use joinder_containers::engine::label::{self, Labels, Lifetime};
 use joinder_containers::engine::timeouts::TimeoutEngine;
-use joinder_model::event::{Event, EventRecord};
+use joinder_model::event::{Event, EventRecord, PauseChoice};
 use joinder_model::state::Bus;
 use joinder_system::stop::Stop;
 use joinder_system::wait::timeout;
@@ -33,8 +33,7 @@ const SETTLE_TIME: Duration = Duration::from_mins(10);
 struct RunOptions<'a> {
     run_id: &'a str,
     stop: &'a Stop,
-    /// Keeps the cluster, like `--retain`.
-    retain: bool,
+    case: runner::CaseOptions<'a>,
     /// How long to wait after the run before listing what is left in the engine.
     settle_time: Duration,
     /// Gets each event while the run goes on.
@@ -46,7 +45,7 @@ impl<'a> RunOptions<'a> {
         Self {
             run_id: "r1",
             stop,
-            retain: false,
+            case: runner::CaseOptions::default(),
             settle_time: SETTLE_TIME,
             on_event: None,
         }
@@ -136,8 +135,28 @@ impl Rig {
     pub(crate) async fn run_and_retain(&self, plan: &Plan) -> FinishedRun {
         let stop = Stop::new();
         let options = RunOptions {
-            retain: true,
+            case: runner::CaseOptions {
+                retain: true,
+                prompt: None,
+            },
             ..RunOptions::new(&stop)
+        };
+        self.run_with(plan, options).await
+    }
+
+    /// Runs a plan as with `--pause-on-failure`.
+    pub(crate) async fn run_with_pauses(
+        &self,
+        plan: &Plan,
+        stop: &Stop,
+        user: &dyn runner::PausePrompt,
+    ) -> FinishedRun {
+        let options = RunOptions {
+            case: runner::CaseOptions {
+                retain: false,
+                prompt: Some(user),
+            },
+            ..RunOptions::new(stop)
         };
         self.run_with(plan, options).await
     }
@@ -207,7 +226,7 @@ impl Rig {
 
         let run = async {
             let began = Instant::now();
-            let case = runner::run_case(plan, &mut context, options.stop, options.retain);
+            let case = runner::run_case(plan, &mut context, options.stop, options.case);
             let result = timeout(RUN_TIMEOUT, case)
                 .await
                 .expect("a run ends, whatever the engine does");
@@ -269,6 +288,7 @@ impl Rig {
             management: None,
             observer: None,
             inspects_nodes: false,
+            is_retry: false,
             faults: FaultManager::default(),
             kubeadm_overrides: KubeadmOverrides::from_documents(plan.cluster.kubeadm.as_deref())
                 .expect("checked"),
@@ -304,8 +324,15 @@ impl Rig {
 fn assert_each_task_finished_once(plan: &Plan, events: &[Event]) {
     let mut finished = Vec::new();
     for event in events {
-        if let Event::TaskFinished { index, .. } = event {
-            finished.push(*index);
+        match event {
+            Event::TaskFinished { index, .. } => finished.push(*index),
+            // The attempt before a retry does not count.
+            Event::Resumed {
+                choice: PauseChoice::Retry,
+            } => {
+                finished.pop();
+            }
+            _ => {}
         }
     }
     finished.sort_unstable();

@@ -11,7 +11,7 @@ use super::input_files::LogsAndConfigs;
 use super::live_node::{inspect_this_node, save_snapshot};
 use super::recorded_run::{RecordedRun, RunAnswer};
 use super::topics::{all_topics, read_topic};
-use crate::cli::args::WatchOutput;
+use crate::cli::args::JsonOutput;
 use crate::cli::{CommandResult, Exit, Failure, UsageError, schema, stderr, stdout};
 use joinder_cluster::config_file::ConfigFile;
 use joinder_diagnosis::{
@@ -44,7 +44,7 @@ pub(in crate::cli) struct ExplainArgs {
     verbose: bool,
     /// Output format [default: text]
     #[arg(long, short)]
-    output: Option<WatchOutput>,
+    output: Option<JsonOutput>,
 }
 
 /// Runs `joinder explain`: diagnoses each recorded run by itself and all other files together, and prints the
@@ -57,7 +57,7 @@ pub(in crate::cli) async fn explain(args: &ExplainArgs) -> CommandResult {
         && let Some(text) = read_topic(&path.to_string_lossy())
     {
         return match args.output {
-            Some(WatchOutput::Json) => stdout::print_json(&json!({"topic": path, "text": text})),
+            Some(JsonOutput::Json) => stdout::print_json(&json!({"topic": path, "text": text})),
             None => stdout::print_text(&text),
         };
     }
@@ -221,7 +221,7 @@ fn add_hint_for_other_meaning(mut failure: Failure, path: &Path) -> Failure {
 
 /// Prints whether the configurations in `files` have a setting that is known to break a later join. The exit
 /// code is a failure if they have one, or if one of them could not be parsed.
-fn check_configuration(files: &LogsAndConfigs, output: Option<WatchOutput>) -> CommandResult {
+fn check_configuration(files: &LogsAndConfigs, output: Option<JsonOutput>) -> CommandResult {
     // Without output of kubeadm there is only one.
     let diagnosis = diagnose(&files.clues).remove(0);
     let breaks_join = !diagnosis.causes().is_empty();
@@ -270,10 +270,10 @@ fn print_diagnoses(
     diagnoses: &[Diagnosis],
     nodes: &[NodeReport],
     text: &str,
-    output: Option<WatchOutput>,
+    output: Option<JsonOutput>,
 ) -> CommandResult {
     match output {
-        Some(WatchOutput::Json) => {
+        Some(JsonOutput::Json) => {
             stdout::print_json(&json!({ "diagnoses": diagnoses, "nodes": nodes }))
         }
         None => stdout::print_text(&make_printable(text)),

@@ -8,7 +8,7 @@ use std::time::Duration;
 use tokio::time::{Instant, MissedTickBehavior, interval};
 
 use super::snapshot::take_snapshot;
-use crate::cli::args::{WatchArgs, WatchOutput};
+use crate::cli::args::{JsonOutput, WatchArgs};
 use crate::cli::signals::open_engine_client;
 use crate::cli::{CommandResult, Exit, Signals, stderr, stdout};
 use joinder_cluster::node::{Node, Role, path};
@@ -32,7 +32,7 @@ pub(crate) async fn watch(args: &WatchArgs) -> CommandResult {
     // A cluster that is missing at the start is an error. If it goes missing later, it was deleted, and the command just ends.
     signals.set_exit_code_on_error(joinder_cluster::find_cluster(engine.as_ref(), name).await)?;
 
-    let is_json = args.output == Some(WatchOutput::Json);
+    let is_json = args.output == Some(JsonOutput::Json);
     let mut screen = WatchDisplay::detect(is_json, args.once);
     let mut watcher = Watcher::new(args, engine);
     let result = watcher.run(&mut screen, &signals.stop).await;

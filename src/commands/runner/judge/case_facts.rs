@@ -24,6 +24,7 @@ pub(in crate::runner) struct CaseFacts {
     /// The invariant whose violation has ended the tasks.
     pub(in crate::runner) fatal_violation: Option<String>,
     pub(super) has_seen_signal: bool,
+    pub(super) is_paused: bool,
     /// The files for lack of which the cluster went without settings of the user's configuration.
     pub(super) missing_files: Vec<MissingFile>,
     /// Whether the last clean-up has left something.
@@ -40,9 +41,20 @@ impl CaseFacts {
         })
     }
 
+    /// Whether it has failed in its last attempt.
     pub(in crate::runner) fn has_step_failed(&self, task_index: usize) -> bool {
-        let mut tasks = self.tasks.iter();
-        tasks.any(|task| task.index == task_index && task.step.has_failed())
+        let last_attempt = self.tasks.iter().rfind(|task| task.index == task_index);
+        last_attempt.is_some_and(|task| task.step.has_failed())
+    }
+
+    /// The invariants whose violations are certain to fail the case.
+    pub(in crate::runner) fn list_violations(&self) -> Vec<String> {
+        let published = self.findings.iter().filter(|finding| finding.is_published);
+        published
+            .map(|finding| &finding.verdict.judgement)
+            .filter(|judgement| judgement.verdict == Verdict::Fail)
+            .map(|judgement| judgement.name.to_string())
+            .collect()
     }
 
     pub(in crate::runner) fn has_met_expectation(
@@ -82,7 +94,7 @@ pub(super) struct Finding {
 
 impl Finding {
     pub(super) fn new(verdict: InvariantVerdict, facts: &CaseFacts, state: &ClusterState) -> Self {
-        let intended_by = verdict.incident.as_ref().and_then(|incident| {
+        let declared_by = verdict.incident.as_ref().and_then(|incident| {
             // The deletion of a watched cluster intends an outage of all nodes, which does not excuse an earlier one.
             let earlier_state = state
                 .before_teardown()
@@ -94,7 +106,8 @@ impl Finding {
                 .cloned()
         });
         Self {
-            intended_by,
+            // Not each violation has a kind of harm.
+            intended_by: declared_by.or(facts.is_paused.then_some(IntentSource::Pause)),
             verdict,
             is_after_signal: facts.has_seen_signal,
             is_published: false,

@@ -150,6 +150,11 @@ impl Judge {
             }
             Event::Cleaned { leftovers, .. } => self.facts.has_leftovers = !leftovers.is_empty(),
             Event::StopRequested => self.facts.has_seen_signal = true,
+            Event::Paused { .. } => self.facts.is_paused = true,
+            Event::Resumed { .. } => {
+                self.facts.is_paused = false;
+                self.facts.fatal_violation = None;
+            }
             _ => {}
         }
     }

@@ -5,7 +5,7 @@ use super::decided_task::{DecidedTask, TaskFailure, any_inconclusive, decide_tas
 use super::overload;
 use super::ruling::{CaseReview, FailedCheck, Ruling, add_advice};
 use crate::runner::conclusion::Conclusion;
-use joinder_model::event::{CheckId, Harm, Judgement, MissingFile, Outcome, Verdict};
+use joinder_model::event::{CheckId, Harm, IntentSource, Judgement, MissingFile, Outcome, Verdict};
 use joinder_model::state::ClusterState;
 use joinder_tasks::expect::TaskPass;
 use joinder_tasks::invariant::Invariant;
@@ -240,7 +240,7 @@ fn conclude_findings(
     }
 
     for intended in findings.iter().rev().filter(|it| it.intended_by.is_some()) {
-        mention_intended_harm(&mut verdicts, &intended.verdict.judgement);
+        mention_intended_harm(&mut verdicts, intended);
     }
     verdicts
 }
@@ -262,10 +262,15 @@ fn keep_worse(kept: &mut Judgement, other: Judgement) {
 }
 
 /// A rule does not know that a violation was intended, so its own words might deny that there was one.
-fn mention_intended_harm(verdicts: &mut [Judgement], violation: &Judgement) {
+fn mention_intended_harm(verdicts: &mut [Judgement], finding: &Finding) {
+    let violation = &finding.verdict.judgement;
+    let excuse = match finding.intended_by {
+        Some(IntentSource::Pause) => "during the pause",
+        _ => "as intended",
+    };
     for verdict in verdicts {
         if verdict.name == violation.name && verdict.verdict == Verdict::Pass {
-            verdict.actual = format!("as intended, {}", violation.actual);
+            verdict.actual = format!("{excuse}, {}", violation.actual);
             verdict.shows_intended_harm = true;
         }
     }

@@ -16,33 +16,44 @@ use joinder_tasks::plan::{Plan, Task};
 /// Dropping it ends its watch of the bus.
 pub(in crate::runner) struct LiveJudge {
     judge: Arc<Mutex<Judge>>,
+    tasks_stop: Arc<Mutex<Stop>>,
     events: Bus,
 }
 
 impl LiveJudge {
-    /// A violation that ends the tasks requests `tasks_stop`.
     pub(in crate::runner) fn start(
         plan: &Plan,
         programs: CustomPrograms,
         events: &Bus,
-        tasks_stop: &Stop,
+        run_stop: &Stop,
     ) -> Self {
         let judge = Arc::new(Mutex::new(Judge::new(plan.clone(), programs)));
+        let tasks_stop = Arc::new(Mutex::new(run_stop.child()));
 
-        let (watching_judge, tasks_stop) = (Arc::downgrade(&judge), tasks_stop.soft.clone());
+        let (watching_judge, watching_stop) = (Arc::downgrade(&judge), tasks_stop.clone());
+        let run_stop = run_stop.clone();
         events.add_watcher(Box::new(move |entry, state| {
             let judge = watching_judge.upgrade()?;
             let mut judge = lock(&judge);
             let events = judge.apply(entry, &state.cluster);
+            if matches!(entry.event, Event::Resumed { .. }) {
+                *lock(&watching_stop) = run_stop.child();
+            }
             if judge.facts.fatal_violation.is_some() {
-                tasks_stop.cancel();
+                lock(&watching_stop).end_as_failed();
             }
             Some(events)
         }));
         Self {
             judge,
+            tasks_stop,
             events: events.clone(),
         }
+    }
+
+    /// Requested by a signal, or by a violation that ends the tasks but not the cleanup. After a pause there is a new one.
+    pub(in crate::runner) fn tasks_stop(&self) -> Stop {
+        lock(&self.tasks_stop).clone()
     }
 
     /// Awaits `work`, and records when a signal requests `stop`.

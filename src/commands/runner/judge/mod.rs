@@ -17,6 +17,6 @@ mod running_task;
 pub use decision::CaseResult;
 pub use replay::Replay;
 
-pub(super) use case_facts::{CustomPrograms, StepResult};
+pub(super) use case_facts::{CaseFacts, CustomPrograms, StepResult};
 pub(super) use decided_task::TaskFailure;
 pub(super) use live::LiveJudge;

@@ -263,7 +263,7 @@ fn plan_stored_workflow(recorded: &CasePlan, file: &Path) -> Result<Option<Plan>
     };
     let parser_for_kinder_format = None;
     // Its templates are filled in already, so any braces are text.
-    let text = escape_templates(&recorded.workflow_text());
+    let text = escape_templates(&recorded.plannable_workflow().to_string());
     let loaded = plan_text(file, &text, &options, parser_for_kinder_format)?;
     Ok(loaded.plans.into_iter().next())
 }

@@ -111,6 +111,11 @@ pub fn called_api_server(error: &str) -> Option<SocketAddr> {
     address.parse().ok()
 }
 
+/// As in `[patches] Applied patch of type "application/json-patch+json" to target "etcd"` (`util/patches/patches.go`).
+pub fn is_patch_of_etcd(line: &str) -> bool {
+    line.starts_with("[patches] Applied patch") && line.ends_with("to target \"etcd\"")
+}
+
 /// Whether an error only says that a wait timed out, but not what it waited for. The texts are from Go's `context` and `wait`.
 pub fn is_only_a_timeout(reason: &str) -> bool {
     [

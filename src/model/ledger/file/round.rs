@@ -12,9 +12,10 @@ use crate::event::old_text::says_that_build_has_bug;
 use crate::event::{CheckId, INVARIANTS_TASK, Judgement, Operation, UsedImage, Verdict};
 use crate::ledger::statistics::RoundOutcome;
 use crate::ledger::workflow_name::{path_name, short_name};
-use crate::state::{Case, Measure, RunState};
+use crate::state::{Case, Measure, MemberCost, RoundFigures, RunState};
 use crate::text::Account;
 use crate::text::style::shorten_middle;
+use joinder_system::clock::to_millis;
 use joinder_system::owner::machine_name;
 use joinder_system::secret::{MASK, mask};
 use joinder_system::time_range::TimeRange;
@@ -86,6 +87,14 @@ pub struct LedgerEntry {
     /// By component. Ledgers of joinder 0.4 lack it.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub resources: BTreeMap<String, ResourceUse>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    new_members: Vec<MemberCost>,
+    #[serde(
+        rename = "overloaded",
+        default,
+        skip_serializing_if = "std::ops::Not::not"
+    )]
+    is_overloaded: bool,
     #[serde(rename = "load")]
     load_average: Option<f64>,
     processors: Option<usize>,
@@ -210,6 +219,8 @@ impl LedgerEntry {
             // How long it took, and how busy the machine was.
             millis: RoundTimes::from_case(run, case),
             resources: measure_resources(run, case),
+            new_members: case.figures.new_members.clone(),
+            is_overloaded: case.figures.is_overloaded,
             load_average: read_load_average(),
             processors: std::thread::available_parallelism().ok().map(usize::from),
             machine: machine_name(),
@@ -224,6 +235,14 @@ impl LedgerEntry {
             self.outcome = RoundOutcome::Inconclusive;
             let check = CheckPath::from("artifacts");
             self.reasons = vec![Reason::new(case, &check, &mask(error))];
+        }
+    }
+
+    pub(super) fn figures(&self) -> RoundFigures {
+        RoundFigures {
+            new_members: self.new_members.clone(),
+            write_gap_ms: self.millis.write_gap,
+            is_overloaded: self.is_overloaded,
         }
     }
 
@@ -338,14 +357,13 @@ impl RoundTimes {
             }
         }
 
-        let write_gap = run.cluster.etcd_write_gap.longest();
         Self {
             case: to_millis(case.duration.unwrap_or_default()),
             create: operation_millis(case, Operation::CreateNodes),
             init: init_duration(run, case).map(to_millis),
             joins: operation_millis(case, Operation::AllJoins),
             ready: operation_millis(case, Operation::WaitForReady),
-            write_gap: write_gap.map(|gap| to_millis(gap.range.duration())),
+            write_gap: case.figures.write_gap_ms,
             tasks,
         }
     }
@@ -500,10 +518,6 @@ fn operation_millis(case: &Case, operation: Operation) -> Option<u64> {
         .get(&operation)
         .copied()
         .map(to_millis)
-}
-
-fn to_millis(duration: Duration) -> u64 {
-    u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)
 }
 
 /// The machine's load average over the last minute.

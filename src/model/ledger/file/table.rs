@@ -8,9 +8,11 @@ use std::time::Duration;
 use super::parts::{describe_interrupted_runs, describe_missing_parts, describe_skipped_numbers};
 use super::round::RowKey;
 use super::{LedgerEntry, Reason, read_ledgers};
+use crate::ledger::comparison::{ComparedCase, Comparison};
 use crate::ledger::statistics::{RoundOutcome, Tally};
 use crate::ledger::workflow_name::{WorkflowOfRound, ambiguous_names};
 use crate::text::markdown::escape_markdown;
+use crate::text::style::surround_nonempty;
 
 const TABLE_HEAD: &str = "| case | Kubernetes | etcd | conclusive rounds | failures | failure rate, 95 % bound | joins p50 | joins p95 | inconclusive |\n\
                           |---|---|---|---|---|---|---|---|---|\n";
@@ -19,6 +21,8 @@ const TABLE_HEAD: &str = "| case | Kubernetes | etcd | conclusive rounds | failu
 pub struct LedgerSummary {
     /// A Markdown table, with the reasons below it; empty if there are no rounds.
     pub table: String,
+    /// It is in the table too.
+    pub comparison: Comparison,
     /// What was left out, and why.
     pub warnings: Vec<String>,
     /// The outcomes that at least one round has.
@@ -36,10 +40,11 @@ pub fn merge_ledgers(paths: &[PathBuf]) -> io::Result<LedgerSummary> {
     let mut contents = read_ledgers(paths)?;
     disambiguate_workflows(&mut contents.entries);
 
+    let comparison = compare_rounds(&contents.entries);
     let mut table = if contents.entries.is_empty() {
         String::new()
     } else {
-        format_table(&contents.entries)
+        format_table(&contents.entries, &comparison)
     };
 
     let mut gaps = describe_missing_parts(&contents.entries);
@@ -56,10 +61,25 @@ pub fn merge_ledgers(paths: &[PathBuf]) -> io::Result<LedgerSummary> {
     contents.warnings.extend(gaps);
     Ok(LedgerSummary {
         table,
+        comparison,
         warnings: contents.warnings,
         outcomes: contents.entries.iter().map(|round| round.outcome).collect(),
         lacks_rounds,
     })
+}
+
+fn compare_rounds(rounds: &[LedgerEntry]) -> Comparison {
+    let mut comparison = Comparison::default();
+    for round in rounds {
+        let case = ComparedCase {
+            workflow: round.workflow.clone(),
+            name: round.row_key().name,
+            kubernetes: round.kubernetes.clone(),
+            etcd: round.etcd.clone(),
+        };
+        comparison.add(case, round.outcome, round.figures());
+    }
+    comparison
 }
 
 /// Replaces a workflow's short name, such as `join/parallel`, with the path of its file if several files have that
@@ -126,9 +146,9 @@ struct SimilarRounds<'a> {
     count: usize,
 }
 
-/// A Markdown table with a row for each case and version, followed by lists of the failures, known bugs and
-/// inconclusive rounds.
-fn format_table(rounds: &[LedgerEntry]) -> String {
+/// A Markdown table with a row for each case and version, followed by what was measured, and by lists of the failures,
+/// known bugs and inconclusive rounds.
+fn format_table(rounds: &[LedgerEntry], comparison: &Comparison) -> String {
     let mut rows: BTreeMap<RowKey, Vec<&LedgerEntry>> = BTreeMap::new();
     for round in rounds {
         rows.entry(round.row_key()).or_default().push(round);
@@ -138,6 +158,7 @@ fn format_table(rounds: &[LedgerEntry]) -> String {
     for (key, rounds) in &rows {
         text += &format_row(key, rounds);
     }
+    text += &surround_nonempty("\n", &comparison.to_markdown(), "");
     for section in [Section::Failures, Section::KnownBugs, Section::Inconclusive] {
         text += &format_section(section, &rows);
     }

@@ -11,6 +11,7 @@ const DEFAULT_RATE: u32 = 10;
 /// The same in a fast cluster. On two cores, the default load takes a fifth of a round's processor time.
 const FAST_RATE: u32 = 5;
 const DEFAULT_VALUE_SIZE: Size = Size(64);
+const DEFAULT_PRELOAD_VALUE_SIZE: Size = Size(1 << 20);
 
 /// The load from joinder's own clients, from the end of `init` on: one writer and one reader of etcd on each voter, and a writer and a
 /// reader through the API server. Those two run on a control-plane node, and move to another if theirs stops or is cut off from etcd.
@@ -23,8 +24,10 @@ pub struct Load {
     pub rate: Option<u32>,
     /// The size of each value. Default: 64B.
     pub value_size: Option<Size>,
-    /// Amount of data written to etcd before any node joins, 10MiB to 1GiB. Default: none.
+    /// Amount of data written to etcd before any node joins, up to 1GiB. Default: 0.
     pub preload: Option<Size>,
+    /// The size of each value of `preload`, up to 1MiB. Kubernetes' objects have a few KiB. Default: 1MiB.
+    pub preload_value_size: Option<Size>,
     /// Disables all clients.
     #[serde(default)]
     pub off: bool,
@@ -49,6 +52,16 @@ impl Load {
     /// but at least 1.
     pub fn read_rate(&self) -> u32 {
         (self.write_rate() / 5).max(1)
+    }
+
+    /// `None` if nothing is written.
+    pub fn effective_preload(&self) -> Option<Size> {
+        self.preload.filter(|size| size.bytes() > 0)
+    }
+
+    pub fn effective_preload_value_size(&self) -> Size {
+        self.preload_value_size
+            .unwrap_or(DEFAULT_PRELOAD_VALUE_SIZE)
     }
 
     pub fn effective_value_size(&self) -> Size {

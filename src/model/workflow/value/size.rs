@@ -71,6 +71,9 @@ impl FromStr for Size {
         let Some(amount) = Fraction::parse_decimal(number) else {
             return Err(SizeError::Number(original));
         };
+        if unit.is_empty() && amount.numerator == 0 {
+            return Ok(Self(0));
+        }
         if unit.is_empty() {
             return Err(SizeError::NoUnit(original));
         }

@@ -8,6 +8,7 @@ use serde::Deserialize;
 
 use super::joiner::JoinChanges;
 use super::parallel::{self, Jitter};
+use super::retry::without_joined_nodes;
 use super::{Joiner, renew_secrets_if_unknown, serial, staged};
 use crate::fault::EtcdMethod::{MemberAdd, MemberList, MemberPromote, Status};
 use crate::fault::StepActivity;
@@ -330,7 +331,7 @@ impl Join {
     }
 
     /// Joins `nodes`, regardless of the step's own selector, in the order that the step names. Fails with the error of
-    /// each node that did not join.
+    /// each node that did not join. A retry only joins those that still have to.
     pub(in crate::step) async fn join_nodes(
         &self,
         context: &CaseContext,
@@ -338,6 +339,12 @@ impl Join {
         nodes: &[Arc<Node>],
         stop: &Stop,
     ) -> Result<()> {
+        let mut nodes = nodes.to_vec();
+        if context.is_retry {
+            nodes = without_joined_nodes(context, nodes).await?;
+        }
+        let nodes = nodes.as_slice();
+
         let kubeadm_context = KubeadmContext::new(context, cluster, stop)?;
         let joiner =
             Joiner::prepare(cluster.clone(), kubeadm_context, context.topology.discovery).await?;

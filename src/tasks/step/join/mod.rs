@@ -4,6 +4,7 @@ mod join_step;
 mod joiner;
 mod kubelet_restart;
 mod parallel;
+mod retry;
 mod secrets;
 mod serial;
 mod staged;

@@ -152,6 +152,10 @@ impl Nodes {
         self.lock().behaviors.insert(node.to_owned(), behavior);
     }
 
+    pub(crate) fn clear_behavior(&self, node: &str) {
+        self.lock().behaviors.remove(node);
+    }
+
     pub(crate) fn assert_all_scripts_were_known(&self) {
         let unknown = &self.lock().unknown_scripts;
         assert!(

@@ -1,14 +1,20 @@
 //! Writes a workflow as people do: its keys in the usual order, and short values on one line. A YAML library would sort
 //! them by the alphabet.
 
+use std::cmp::Reverse;
 use std::fmt::Write as _;
 
+use regex::{Captures, Regex};
 use serde_json::{Map, Value};
 
+use super::expand::{ARTIFACTS_PLACEHOLDER, ClusterValues, escape_templates};
+use crate::text::make_printable;
+
 /// These keys come first, in this order.
-const FIRST_KEYS: [&str; 9] = [
+const FIRST_KEYS: [&str; 10] = [
     "version",
     "summary",
+    "env",
     "cluster",
     "name",
     "description",
@@ -22,12 +28,56 @@ const MAX_LINE_LENGTH: usize = 140;
 /// Without quotes, YAML would not read these as text.
 const RESERVED_WORDS: [&str; 3] = ["true", "false", "null"];
 
-pub(super) fn to_yaml(workflow: &Value) -> String {
+/// The text of a workflow whose templates are evaluated. Each of the `addresses` becomes a template again.
+pub fn to_yaml(workflow: &Value, addresses: &ClusterValues) -> String {
+    let pattern = match_any_value(addresses);
+    let mut workflow = workflow.clone();
+    rewrite_texts(&mut workflow, &|text| {
+        // This template is only evaluated when its task runs.
+        let parts: Vec<String> = text
+            .split(ARTIFACTS_PLACEHOLDER)
+            .map(escape_templates)
+            .collect();
+        let text = parts.join(ARTIFACTS_PLACEHOLDER);
+        match &pattern {
+            Some(pattern) => insert_templates(&text, pattern, addresses),
+            None => text,
+        }
+    });
+
     let mut text = String::new();
-    if let Value::Object(keys) = workflow {
+    if let Value::Object(keys) = &workflow {
         write_indented_map(&mut text, keys, "");
     }
     text
+}
+
+/// Prefers the longest, because the prefix of a subnet is among them.
+fn match_any_value(addresses: &ClusterValues) -> Option<Regex> {
+    let mut values: Vec<String> = addresses.values().map(|it| regex::escape(it)).collect();
+    values.sort_by_key(|value| Reverse(value.len()));
+    values.first()?;
+    Regex::new(&format!(r"\b(?:{})\b", values.join("|"))).ok()
+}
+
+fn insert_templates(text: &str, pattern: &Regex, addresses: &ClusterValues) -> String {
+    let to_template = |found: &Captures<'_>| {
+        let mut named = addresses.iter().filter(|(_, value)| **value == found[0]);
+        let template = named
+            .next()
+            .map(|(name, _)| format!("{{{{ .cluster.{name} }}}}"));
+        template.unwrap_or_default()
+    };
+    pattern.replace_all(text, to_template).into_owned()
+}
+
+fn rewrite_texts(value: &mut Value, rewrite: &impl Fn(&str) -> String) {
+    match value {
+        Value::String(text) => *text = rewrite(text),
+        Value::Array(items) => items.iter_mut().for_each(|it| rewrite_texts(it, rewrite)),
+        Value::Object(map) => map.values_mut().for_each(|it| rewrite_texts(it, rewrite)),
+        _ => {}
+    }
 }
 
 fn write_indented_map(text: &mut String, map: &Map<String, Value>, indent: &str) {
@@ -50,9 +100,14 @@ fn write_map(text: &mut String, map: &Map<String, Value>, first_prefix: &str, in
 fn write_entry(text: &mut String, key: &str, value: &Value, prefix: &str, indent: &str) {
     let key_line = format!("{prefix}{}:", quote(key));
     let single_line = format!("{key_line} {}", flow_style(value));
-    let needs_block = single_line.len() > MAX_LINE_LENGTH || matches!(key, "tasks" | "faults");
+    let needs_block = single_line.len() > MAX_LINE_LENGTH
+        || matches!(key, "tasks" | "faults")
+        || has_literal_text(value);
 
     match value {
+        Value::String(lines) if is_literal_text(lines) => {
+            write_literal(text, lines, &key_line, indent)
+        }
         Value::Object(map) if needs_block && !map.is_empty() => {
             let _ = writeln!(text, "{key_line}");
             write_indented_map(text, map, &format!("{indent}  "));
@@ -76,6 +131,9 @@ fn write_list(text: &mut String, items: &[Value], indent: &str) {
                 let other_lines_prefix = format!("{indent}  ");
                 write_map(text, map, &first_line_prefix, &other_lines_prefix);
             }
+            Value::String(lines) if is_literal_text(lines) => {
+                write_literal(text, lines, &format!("{indent}-"), indent)
+            }
             _ => {
                 let _ = writeln!(text, "{indent}- {}", flow_style(item));
             }
@@ -83,10 +141,44 @@ fn write_list(text: &mut String, items: &[Value], indent: &str) {
     }
 }
 
+/// Whether it has several lines, and YAML reads it back unchanged after a `|`.
+fn is_literal_text(text: &str) -> bool {
+    text.trim_end().contains('\n')
+        && !text.starts_with(char::is_whitespace)
+        && !text
+            .strip_suffix('\n')
+            .unwrap_or(text)
+            .ends_with(char::is_whitespace)
+        && make_printable(text) == text
+}
+
+fn has_literal_text(value: &Value) -> bool {
+    match value {
+        Value::String(text) => is_literal_text(text),
+        Value::Array(items) => items.iter().any(has_literal_text),
+        Value::Object(map) => map.values().any(has_literal_text),
+        _ => false,
+    }
+}
+
+/// Appends a script or a document line by line, after `first_line`, which has its key or its dash.
+fn write_literal(text: &mut String, lines: &str, first_line: &str, indent: &str) {
+    let indicator = if lines.ends_with('\n') { "|" } else { "|-" };
+    let _ = writeln!(text, "{first_line} {indicator}");
+    for line in lines.lines() {
+        let indent = if line.is_empty() {
+            String::new()
+        } else {
+            format!("{indent}  ")
+        };
+        let _ = writeln!(text, "{indent}{line}");
+    }
+}
+
 /// Formats a value as YAML on one line, such as `{nodes: [cp2, cp3], force: true}`.
 fn flow_style(value: &Value) -> String {
     match value {
-        Value::String(text) => quote(&escape_templates(text)),
+        Value::String(text) => quote(text),
         Value::Array(items) => {
             let items: Vec<String> = items.iter().map(flow_style).collect();
             format!("[{}]", items.join(", "))
@@ -100,12 +192,6 @@ fn flow_style(value: &Value) -> String {
         }
         other => other.to_string(),
     }
-}
-
-/// Escapes each `{{`, so that it is not taken for the start of a template when the written workflow is planned. The
-/// workflow's own templates are already evaluated.
-fn escape_templates(text: &str) -> String {
-    text.replace("{{", r#"{{ "{{" }}"#)
 }
 
 fn in_usual_order(map: &Map<String, Value>) -> Vec<(&String, &Value)> {
@@ -148,42 +234,4 @@ fn quote(text: &str) -> String {
 
 fn is_plain_character(c: char) -> bool {
     c.is_ascii_alphanumeric() || " -_./".contains(c)
-}
-
-#[cfg(test)]
-mod tests {
-    use std::path::Path;
-
-    use serde_json::json;
-
-    use super::*;
-    use crate::runner::list_examples;
-    use joinder_tasks::plan::{PlanOptions, plan_text};
-
-    fn plan_first_case(text: &str) -> Option<Value> {
-        let file = plan_text(Path::new("a.yaml"), text, &PlanOptions::default(), None).ok()?;
-        Some(file.plans[0].workflow.clone())
-    }
-
-    #[test]
-    fn each_example_is_read_as_it_was_written() {
-        let workflows: Vec<Value> = list_examples()
-            .iter()
-            .filter_map(|example| plan_first_case(&example.text))
-            .collect();
-        assert!(workflows.len() > 100);
-
-        for workflow in workflows {
-            let text = to_yaml(&workflow);
-            assert_eq!(plan_first_case(&text), Some(workflow), "{text}");
-        }
-    }
-
-    #[test]
-    fn text_that_looks_like_a_template_or_a_number_stays_text() {
-        let exec = json!({"nodes": "cp1", "command": ["echo", "{{ .a }}", "1e3", "True", "a: b #c", "ä\n"]});
-        let workflow = json!({"version": 2, "tasks": [{"name": "a", "init": {}}, {"name": "b", "exec": exec}]});
-
-        assert_eq!(plan_first_case(&to_yaml(&workflow)), Some(workflow));
-    }
 }
