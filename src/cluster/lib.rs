@@ -24,6 +24,7 @@ mod firewall;
 mod fork_readiness;
 mod garbage;
 mod host_port;
+mod host_scanner;
 mod inventory;
 pub mod kubeadm;
 mod kubeconfig;

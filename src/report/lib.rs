@@ -37,7 +37,7 @@ pub use issue::{Confirmation, read_account, render_confirmed_issue, render_issue
 pub use rebuild::rebuild_report;
 pub use reporter::ArtifactsResult;
 pub use reporter::Reporter;
-pub use repro::REPRO_FILE;
+pub use repro::is_repro_in_artifacts;
 pub use results_json::results_as_json;
 pub use terminal::cluster_snapshot::{
     ClusterSnapshot, ComponentUsage, MemberSnapshot, NodeSnapshot, NodeStatus, SlotSnapshot,

@@ -1,18 +1,19 @@
-//! `repro.yaml`: one workflow that runs a failed case again on any machine. Pure.
+//! `repro.yaml`: one workflow that runs a failed case again on any machine.
 
 use std::path::Path;
 
 use serde_json::{Value, json};
 
 use crate::account::account_of;
-use joinder_model::event::{CasePlan, ENFORCE_FLAG, PauseChoice};
+use crate::ci::junit;
+use joinder_model::event::{CasePlan, ENFORCE_FLAG, PauseChoice, UsedImage};
 use joinder_model::state::{Case, CaseStatus};
 use joinder_model::text::style::one_line;
-use joinder_model::workflow::to_yaml;
+use joinder_model::workflow::{insert_address_templates, to_yaml};
 use joinder_system::secret::MASK;
 use joinder_system::shell::quoted;
 
-pub const REPRO_FILE: &str = "repro.yaml";
+pub(super) const REPRO_FILE: &str = "repro.yaml";
 pub(super) const SIGNATURE: &str = "# joinder wrote this file for a failed run of ";
 
 /// The steps that may use programs or files of the machine.
@@ -24,6 +25,11 @@ pub(super) fn has_repro(case: &Case) -> bool {
     case.status() == CaseStatus::Failed
         && !case.wraps_command()
         && plans.any(|plan| plan.workflow.is_object())
+}
+
+/// A search for workflows skips these, or `joinder run .` would run each earlier failure again.
+pub fn is_repro_in_artifacts(file: &Path) -> bool {
+    file.ends_with(REPRO_FILE) && file.with_file_name(junit::FILE_NAME).exists()
 }
 
 pub(super) fn render_repro(case: &Case) -> Option<String> {
@@ -38,6 +44,7 @@ pub(super) fn render_repro(case: &Case) -> Option<String> {
 
     let header = describe(case, plan, &workflow).into_iter();
     let header: String = header.map(|line| one_line(&line) + "\n").collect();
+    let header = insert_address_templates(&header, &plan.chosen_addresses);
     Some(header + &to_yaml(&workflow, &plan.chosen_addresses))
 }
 
@@ -50,7 +57,7 @@ fn pin_cluster(workflow: &mut Value, plan: &CasePlan) {
         return;
     };
 
-    if cluster["image"].is_string() {
+    if plan.has_image_flag || cluster["image"].is_string() {
         cluster["image"] = json!(image.name);
     } else {
         if !image.kubernetes.is_empty() {
@@ -71,23 +78,30 @@ fn pin_cluster(workflow: &mut Value, plan: &CasePlan) {
     }
 }
 
-/// Gives joins the seed of this round, and the last upgrade its exact version.
+/// Gives joins the seed of this round, and the upgrades to the last version its exact number.
 fn pin_tasks(workflow: &mut Value, plan: &CasePlan, seed: u64) {
-    let mut upgrade_image = plan.upgrade_image.as_deref();
-    for task in list_tasks(workflow).into_iter().rev() {
+    for task in list_tasks(workflow) {
         if let Some(join) = task.get_mut("join")
             && join.get("jitter").is_some()
             && join.get("seed").is_none()
         {
             join["seed"] = json!(seed);
         }
-        if let Some(to) = task.pointer_mut("/upgrade/to")
-            && let Some(image) = upgrade_image.take()
-            && to != "current"
+        if let (Some(to), Some(image)) = (task.pointer_mut("/upgrade/to"), &plan.upgrade_image)
+            && to
+                .as_str()
+                .is_some_and(|minor| is_patch_of(&image.kubernetes, minor))
         {
             *to = json!(image.kubernetes);
         }
     }
+}
+
+fn is_patch_of(version: &str, minor: &str) -> bool {
+    let rest = version
+        .trim_start_matches('v')
+        .strip_prefix(minor.trim_start_matches('v'));
+    rest.is_some_and(|rest| rest.starts_with('.'))
 }
 
 /// The comment at the top.
@@ -128,16 +142,20 @@ fn list_missing_parts(case: &Case, plan: &CasePlan, workflow: &Value) -> Vec<Str
     for program in &plan.replaced_programs {
         parts.push(format!("an own build of {program}; add --{program} PATH"));
     }
-    for (flag, image) in [
-        ("--image", &plan.node_image),
-        ("--upgrade-image", &plan.upgrade_image),
-    ] {
-        if let Some(image) = image.as_ref().filter(|image| image.custom_id.is_some()) {
-            parts.push(format!(
-                "an own node image; add {flag} {}",
-                quoted(&image.name)
-            ));
-        }
+    let is_own = |image: &&UsedImage| image.custom_id.is_some();
+    if let Some(image) = plan.node_image.as_deref().filter(is_own) {
+        parts.push(format!("the own node image {}", image.name));
+    }
+    if let Some(image) = plan.upgrade_image.as_deref().filter(is_own) {
+        parts.push(format!(
+            "an own node image; add --upgrade-image {}",
+            quoted(&image.name)
+        ));
+    }
+    if workflow["cluster"]["versions"].is_array() {
+        parts.push(
+            "the patch versions of nodes for which `versions` has only a minor version".to_owned(),
+        );
     }
 
     let nodes = workflow["cluster"]["nodes"]

@@ -15,6 +15,7 @@ env: {GREETING: "{{ .vars.word }}", DEPLOY_TOKEN: Zq16ciJobTok9}
 matrix: {code: [0, 7]}
 tasks:
 - import: steps.yaml
+- import: steps.yaml
 "#;
 const STEPS: &str = r#"version: 2
 tasks:
@@ -77,7 +78,7 @@ fn it_fails_in_the_same_way_in_an_empty_directory() {
 fn only_a_failed_case_has_one() {
     let (mine, _) = failed_run();
 
-    let files = crate::files::files_below(&mine.path().join("out"));
+    let files = crate::files::files_below(&mine.home.path().join("out"));
 
     assert_eq!(
         files

@@ -36,10 +36,21 @@ async fn run_with_user(
     act: impl Fn(&Rig, &Stop) + Sync,
     choices: &[PauseChoice],
 ) -> FinishedRun {
-    let (rig, stop) = (Rig::new(), Stop::new());
-    rig.add_to_image(&[("/etc/kubernetes/kubelet.conf", "of a join")]);
+    let rig = Rig::new();
     rig.nodes
         .set_behavior(THIRD, Behavior::Fails(TOO_MANY_LEARNERS));
+    run_on(&rig, control_planes, step, act, choices).await
+}
+
+async fn run_on(
+    rig: &Rig,
+    control_planes: u8,
+    step: &str,
+    act: impl Fn(&Rig, &Stop) + Sync,
+    choices: &[PauseChoice],
+) -> FinishedRun {
+    let stop = Stop::new();
+    rig.add_to_image(&[("/etc/kubernetes/kubelet.conf", "of a join")]);
     let plan = plan(&format!(
         "{{version: 2, cluster: {{name: one, controlPlanes: {control_planes}}}, tasks: [
            {{name: init, init: {{}}}},
@@ -48,7 +59,7 @@ async fn run_with_user(
            {{name: delete, force: true, delete: {{}}}}]}}"
     ));
     let user = User {
-        act: Box::new(|| act(&rig, &stop)),
+        act: Box::new(|| act(rig, &stop)),
         choices: Mutex::new(choices.to_vec()),
     };
     rig.run_with_pauses(&plan, &stop, &user).await
@@ -128,4 +139,19 @@ async fn a_signal_during_the_pause_cleans_up() {
 
     run.assert_first_failure("join");
     run.assert_nothing_left();
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_retry_after_a_timeout_joins_the_untried_nodes_and_overload_does_not_excuse_the_case() {
+    const SECOND: &str = "one-control-plane-2";
+    let mut rig = Rig::new();
+    rig.is_starved = true;
+    rig.nodes.set_behavior(SECOND, Behavior::Hangs);
+    let step = "timeout: 1m, scale: {controlPlanes: 3, order: serial}";
+    let repair = |rig: &Rig, _: &Stop| rig.nodes.clear_behavior(SECOND);
+
+    let run = run_on(&rig, 1, step, repair, &[PauseChoice::Retry]).await;
+
+    assert_eq!(joined_nodes(&run), [SECOND, SECOND, THIRD]);
+    assert_eq!(run.exit_code(), 100);
 }

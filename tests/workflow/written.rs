@@ -1,5 +1,6 @@
 //! The workflows that joinder writes, such as `repro.yaml`, give the plans that they were made from.
 
+use std::collections::BTreeMap;
 use std::path::Path;
 
 use joinder_model::workflow::to_yaml;
@@ -45,7 +46,7 @@ fn each_example_is_read_as_it_was_written() {
     assert!(plans.len() > 100);
 
     for original in plans {
-        let text = to_yaml(&original.workflow, &Default::default());
+        let text = to_yaml(&original.workflow, &BTreeMap::new());
         assert_eq!(plan(&text).workflow, original.workflow, "{text}");
 
         let portable = write(&original);
@@ -83,7 +84,7 @@ fn text_that_looks_like_a_template_a_number_or_a_block_stays_text() {
         json!({"version": 2, "tasks": [{"name": "a", "init": {}}, {"name": "b", "exec": exec}]});
 
     assert_eq!(
-        plan(&to_yaml(&workflow, &Default::default())).workflow,
+        plan(&to_yaml(&workflow, &BTreeMap::new())).workflow,
         workflow
     );
 }

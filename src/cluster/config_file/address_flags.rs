@@ -3,15 +3,10 @@
 use super::document::{
     API_SERVER_FLAGS, CONTROLLER_MANAGER_FLAGS, Document, ETCD_FLAGS, SCHEDULER_FLAGS,
 };
-use super::host_scanner::WrittenHost;
-
-pub(super) const ETCD_LISTEN_FLAGS: [&str; 4] = [
-    "listen-client-urls",
-    "listen-client-http-urls",
-    "listen-peer-urls",
-    "listen-metrics-urls",
-];
-pub(super) const API_SERVER_ADDRESS_FLAGS: [&str; 2] = ["advertise-address", "bind-address"];
+use crate::host_scanner::WrittenHost;
+use crate::kubeadm::flags_of_one_node::{
+    API_SERVER_ADDRESS_FLAGS, ETCD_LISTEN_FLAGS, machine_of_url, machines_in_list,
+};
 
 /// With these, a component listens on or advertises an address of the node on which it runs.
 const LOCAL_ADDRESS_FLAGS: [(&str, &[&str]); 5] = [
@@ -73,22 +68,4 @@ pub(super) fn listed_etcd_members(document: &Document) -> Vec<ListedMember> {
         .unwrap_or_default();
     members.extend(machines_in_list(servers).map(|host| ListedMember { name: None, host }));
     members
-}
-
-/// Returns the hosts in a comma-separated list of addresses or URLs, apart from loopback and `0.0.0.0`.
-pub(super) fn machines_in_list(list: &str) -> impl Iterator<Item = WrittenHost> {
-    list.split(',').filter_map(machine_of_url)
-}
-
-fn machine_of_url(url: &str) -> Option<WrittenHost> {
-    host_of_url(url).filter(|host| !host.is_local_or_service())
-}
-
-pub(super) fn host_of_url(url: &str) -> Option<WrittenHost> {
-    let without_scheme = url.split_once("://").map_or(url, |(_scheme, rest)| rest);
-    let endpoint = without_scheme.trim().split('/').next()?;
-
-    let host = WrittenHost::of_endpoint(endpoint);
-    let has_host = !host.to_string().is_empty();
-    has_host.then_some(host)
 }

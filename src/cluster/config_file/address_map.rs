@@ -9,7 +9,7 @@ use std::net::IpAddr;
 use ipnet::IpNet;
 
 use super::change_report::{Change, ConfigReport};
-use super::host_scanner::{WrittenHost, replace_hosts};
+use crate::host_scanner::{WrittenHost, replace_hosts};
 use crate::node::Role;
 use crate::{ClusterNetwork, FIRST_NODE_INDEX, Host, PlannedNode, PodSubnets};
 use joinder_model::workflow::{Endpoint, IpVersion};

@@ -7,8 +7,8 @@ use super::container_settings::append_missing;
 use super::document::{
     DISCOVERY_SERVER, Document, ENDPOINT, ETCD_FLAGS, NODE_NAME_FLAG, NODE_NAME_POINTER,
 };
-use super::host_scanner::{WrittenHost, visit_texts};
 use super::read::{ConfigFile, Format};
+use crate::host_scanner::{WrittenHost, visit_texts};
 use crate::kubeadm::api_versions::{remove_value, set_value};
 use crate::kubeadm::overrides::INIT_CONFIGURATION;
 use crate::node::Role;

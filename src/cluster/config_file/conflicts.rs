@@ -9,9 +9,9 @@ use super::address_flags::hosts_of_one_node;
 use super::document::{
     Document, ENDPOINT, INIT_CERTIFICATE_KEY, JOIN_CERTIFICATE_KEY, JOIN_TOKENS, NODE_NAME_POINTER,
 };
-use super::host_scanner::WrittenHost;
 use super::value_rule::is_placeholder;
 use super::yaml_to_json::Reader;
+use crate::host_scanner::WrittenHost;
 use crate::kubeadm::overrides::{INIT_CONFIGURATION, JOIN_CONFIGURATION};
 
 /// Refuses a repeated kind, as kubeadm does. But a file for joinder may collect the joins of all nodes.

@@ -7,7 +7,7 @@ use super::document::{
     ADMISSION_PLUGINS_FLAG, API_SERVER_FLAGS, Document, KUBE_PROXY_CONFIGURATION,
     KUBELET_CONFIGURATION, KUBELET_FLAGS, flag_name, remove_flag_item, setting_name,
 };
-use super::host_scanner::visit_texts;
+use crate::host_scanner::visit_texts;
 use crate::kubeadm::api_versions::remove_value;
 use crate::kubeadm::config::IGNORED_PREFLIGHT_ERRORS;
 use crate::kubeadm::overrides::{CLUSTER_CONFIGURATION, INIT_CONFIGURATION, JOIN_CONFIGURATION};

@@ -2,14 +2,15 @@
 
 use serde_json::{Value, json};
 
-use super::host_scanner::WrittenHost;
 use super::kubeadm_shapes;
 use super::kubelet_shape::KUBELET;
 use super::shape::Shape;
 use super::yaml_to_json::{Reader, node_at, position_at, text_of};
+use crate::host_scanner::WrittenHost;
 use crate::kubeadm::api_versions::{
     V1BETA3, V1BETA4, remove_value, set_value, write_flags_as_lists, write_flags_as_maps,
 };
+pub(super) use crate::kubeadm::flags_of_one_node::{API_SERVER_FLAGS, ETCD_FLAGS};
 use crate::kubeadm::overrides::{
     CLUSTER_CONFIGURATION, INIT_CONFIGURATION, JOIN_CONFIGURATION, KubeadmOverrides, flag_value,
 };
@@ -20,10 +21,8 @@ pub(super) const KUBELET_CONFIGURATION: &str = "KubeletConfiguration";
 pub(super) const KUBE_PROXY_CONFIGURATION: &str = "KubeProxyConfiguration";
 pub(super) const ENDPOINT: &str = "/controlPlaneEndpoint";
 pub(super) const DISCOVERY_SERVER: &str = "/discovery/bootstrapToken/apiServerEndpoint";
-pub(super) const API_SERVER_FLAGS: &str = "/apiServer/extraArgs";
 pub(super) const CONTROLLER_MANAGER_FLAGS: &str = "/controllerManager/extraArgs";
 pub(super) const SCHEDULER_FLAGS: &str = "/scheduler/extraArgs";
-pub(super) const ETCD_FLAGS: &str = "/etcd/local/extraArgs";
 pub(super) const KUBERNETES_VERSION: &str = "/kubernetesVersion";
 pub(super) const INIT_CERTIFICATE_KEY: &str = "/certificateKey";
 pub(super) const JOIN_CERTIFICATE_KEY: &str = "/controlPlane/certificateKey";

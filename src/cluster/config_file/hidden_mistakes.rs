@@ -10,9 +10,9 @@ use super::document::{
     KUBE_PROXY_CONFIGURATION, KUBELET_CONFIGURATION, KUBELET_FLAGS, KUBERNETES_VERSION,
     NODE_ADDRESS_FLAG, NODE_NAME_POINTER, setting_name,
 };
-use super::host_scanner::WrittenHost;
 use super::value_rule::{ValueRule, is_placeholder};
 use super::yaml_to_json::Reader;
+use crate::host_scanner::WrittenHost;
 use crate::kubeadm::overrides::JOIN_CONFIGURATION;
 use crate::split_endpoint;
 use joinder_system::secret::remember;

@@ -6,7 +6,7 @@ use ipnet::IpNet;
 use serde_json::Value;
 
 use super::address_map::is_cluster_range_field;
-use super::host_scanner::{WrittenHost, find_hosts, visit_texts};
+use crate::host_scanner::{WrittenHost, find_hosts, visit_texts};
 use crate::kubeadm::overrides::KubeadmOverrides;
 use crate::{NETWORK_RANGE, PodSubnets, Topology};
 use joinder_model::workflow::IpVersion;

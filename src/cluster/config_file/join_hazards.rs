@@ -3,31 +3,21 @@
 use semver::Version;
 use serde_json::Value;
 
-use super::address_flags::{API_SERVER_ADDRESS_FLAGS, ETCD_LISTEN_FLAGS, machines_in_list};
 use super::change_report::ConfigReport;
 use super::document::{
     API_SERVER_FLAGS, CONTROLLER_MANAGER_FLAGS, DISCOVERY_SERVER, Document, ENDPOINT, ETCD_FLAGS,
     KUBELET_CONFIGURATION, SCHEDULER_FLAGS,
 };
 use super::hidden_mistakes::is_endpoint;
-use super::host_scanner::WrittenHost;
 use super::read::{ConfigFile, Format};
 use super::removed_settings::removed_flags;
 use super::value_rule::is_placeholder;
+use crate::host_scanner::WrittenHost;
+use crate::kubeadm::flags_of_one_node::{has_address_of_one_node, list_flags_of_one_node};
 use crate::kubeadm::overrides::{CLUSTER_CONFIGURATION, JOIN_CONFIGURATION, flag_value};
 use crate::kubeadm::version_rules::VersionRules;
 use joinder_diagnosis::{Fact, FactKind};
-use joinder_model::event::failure::{Program, SharedFlag};
 use joinder_model::workflow::Endpoint;
-
-/// kubeadm gives these a different value on each node.
-const ETCD_IDENTITY_FLAGS: [&str; 5] = [
-    "name",
-    "initial-cluster",
-    "initial-cluster-state",
-    "advertise-client-urls",
-    "initial-advertise-peer-urls",
-];
 
 /// What a flag of a Go program takes for false.
 const FALSE_SPELLINGS: [&str; 6] = ["false", "False", "FALSE", "f", "F", "0"];
@@ -161,30 +151,6 @@ fn endpoint_hazard(cluster: &Document) -> Option<Fact> {
     }
 }
 
-/// The flags in a `ClusterConfiguration` that have the name or the address of one node, although all control planes get them.
-pub(crate) fn list_flags_of_one_node(cluster: &Value) -> Vec<SharedFlag> {
-    let find = |program, pointer, name: &str| {
-        let value = flag_value(cluster.pointer(pointer)?, name).as_str()?;
-        Some(SharedFlag {
-            program,
-            name: name.to_owned(),
-            value: value.to_owned(),
-        })
-    };
-    let of_etcd = |name| find(Program::Etcd, ETCD_FLAGS, name);
-    let of_api_server = |name| find(Program::ApiServer, API_SERVER_FLAGS, name);
-
-    let with_address = (ETCD_LISTEN_FLAGS.into_iter().filter_map(of_etcd))
-        .chain(
-            API_SERVER_ADDRESS_FLAGS
-                .into_iter()
-                .filter_map(of_api_server),
-        )
-        .filter(|flag| has_address_of_one_node(&flag.value));
-    let with_identity = ETCD_IDENTITY_FLAGS.into_iter().filter_map(of_etcd);
-    with_identity.chain(with_address).collect()
-}
-
 /// With several learners, a node that joins at the same time as another can get an outdated member list.
 fn several_learners_hazard(cluster: &Document) -> Option<Fact> {
     let flag = Flags::new(cluster, ETCD_FLAGS, "etcd").get("max-learners")?;
@@ -251,11 +217,6 @@ fn kubelet_hazards(kubelet: &Document) -> Vec<Fact> {
         }
     }
     facts
-}
-
-/// Whether a list of addresses or URLs has one that is neither loopback nor that of all interfaces.
-fn has_address_of_one_node(list: &str) -> bool {
-    machines_in_list(list).any(|host| host.as_address().is_some())
 }
 
 /// The `extraArgs` of a component.

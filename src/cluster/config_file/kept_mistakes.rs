@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use super::address_flags::{LOCAL_ADDRESS_SETTINGS, machines_in_list};
+use super::address_flags::LOCAL_ADDRESS_SETTINGS;
 use super::document::{
     API_SERVER_FLAGS, CONTROLLER_MANAGER_FLAGS, Document, ETCD_FLAGS, KUBE_PROXY_CONFIGURATION,
     KUBELET_FLAGS, SCHEDULER_FLAGS,
@@ -10,6 +10,7 @@ use super::document::{
 use super::hidden_mistakes::is_dns_name;
 use super::value_rule::{ValueRule, is_placeholder};
 use super::yaml_to_json::Reader;
+use crate::kubeadm::flags_of_one_node::machines_in_list;
 use crate::kubeadm::overrides::{CLUSTER_CONFIGURATION, flag_value};
 
 const IGNORED_CHECKS: &str = "/nodeRegistration/ignorePreflightErrors";

@@ -2,15 +2,16 @@
 
 use std::num::NonZeroU16;
 
-use super::address_flags::{host_of_url, hosts_of_one_node};
+use super::address_flags::hosts_of_one_node;
 use super::change_report::ConfigReport;
 use super::document::{
     API_SERVER_FLAGS, CONTROLLER_MANAGER_FLAGS, DISCOVERY_SERVER, Document, ENDPOINT,
     KUBERNETES_VERSION, to_kubeadm_overrides,
 };
-use super::host_scanner::WrittenHost;
 use super::read::{ConfigFile, Format};
 use super::value_rule::is_placeholder;
+use crate::host_scanner::WrittenHost;
+use crate::kubeadm::flags_of_one_node::host_of_url;
 use crate::kubeadm::overrides::{
     CLUSTER_CONFIGURATION, INIT_CONFIGURATION, JOIN_CONFIGURATION, KubeadmOverrides,
 };

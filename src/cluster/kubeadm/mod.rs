@@ -5,6 +5,7 @@ pub mod config;
 pub mod discovery;
 mod execution;
 mod failure_facts;
+pub(crate) mod flags_of_one_node;
 pub mod join_situation;
 pub mod overrides;
 pub mod phases;

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use futures_util::future::{FutureExt, select_ok};
 use serde_json::Value;
 
+use super::flags_of_one_node::list_flags_of_one_node;
 use crate::api_queries::get_body;
-use crate::config_file::list_flags_of_one_node;
 use crate::node::Node;
 use joinder_model::event::failure::StoredSettings;
 

@@ -171,6 +171,7 @@ const FLAGS_FOR_WORKFLOWS: [&str; 21] = [
     group = ArgGroup::new("preview").args(["list", "dry_run"]),
     after_help = "Examples:\n  joinder run -- ./hack/e2e.sh\n  joinder run join/first\n  joinder run join/untimed --kubeadm ./kubeadm\n  joinder run join/untimed --config kubeadm.yaml\n  joinder run join/matrix --case order=parallel,controlPlanes=3 --kubernetes v1.37.2\n  joinder run faults/ --list\n\nProgress and results go to standard error; the output of --list and --dry-run goes to standard output."
 )]
+#[expect(clippy::struct_excessive_bools, reason = "each is a flag")]
 pub(super) struct RunArgs {
     /// Workflow files, directories, examples from `joinder get workflows`, or groups of examples such as join/
     #[arg(required_unless_present_any = ["rerun_failed", "command"], value_name = "FILE|DIR")]
@@ -193,7 +194,7 @@ pub(super) struct RunArgs {
     #[command(flatten)]
     pub(super) cluster: ClusterArgs,
     /// At a failure, wait while you repair the nodes, and then retry, go on, keep the cluster or clean up; needs a terminal
-    #[arg(long, conflicts_with_all = ["jobs", "on"])]
+    #[arg(long, conflicts_with_all = ["jobs", "on", "retain"])]
     pub(super) pause_on_failure: bool,
     /// Node image that the last `upgrade` of a workflow goes to [default: by version]
     #[arg(long, value_name = "IMAGE")]

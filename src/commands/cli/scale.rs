@@ -122,20 +122,34 @@ async fn check_staying_nodes_have_joined(
         (Role::Worker, "--worker-nodes", args.worker_nodes),
     ];
 
+    let (mut unjoined, mut flags) = (Vec::new(), Vec::new());
+    let mut stays_unjoined = false;
     for (role, flag, wanted) in sizes {
-        let of_role = cluster.nodes.iter().filter(|node| node.role == role);
-        let mut staying = of_role.take(wanted.unwrap_or(u8::MAX).into()).enumerate();
+        let mut nodes = cluster
+            .nodes
+            .iter()
+            .filter(|node| node.role == role)
+            .enumerate();
         if let Some((earlier_count, node)) =
-            staying.find(|(_, node)| !registered.contains(&node.name))
+            nodes.find(|(_, node)| !registered.contains(&node.name))
         {
-            let (name, node) = (&cluster.name, &node.name);
-            return Err(EnvironmentError(format!(
-                "{node} has not joined the cluster; remove it with `joinder scale --name {name} {flag} {earlier_count}`, and then scale up again"
-            ))
-            .into());
+            stays_unjoined |= wanted.is_none_or(|wanted| usize::from(wanted) > earlier_count);
+            unjoined.push(node.name.as_str());
+            flags.push(format!("{flag} {earlier_count}"));
         }
     }
-    Ok(())
+    if !stays_unjoined {
+        return Ok(());
+    }
+
+    let verb = if unjoined.len() == 1 { "has" } else { "have" };
+    Err(EnvironmentError(format!(
+        "{} {verb} not joined the cluster; scale down first, which also removes any node with a higher number: joinder scale --name {} {}",
+        unjoined.join(" and "),
+        cluster.name,
+        flags.join(" ")
+    ))
+    .into())
 }
 
 async fn check_can_scale(

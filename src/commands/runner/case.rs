@@ -173,14 +173,15 @@ impl TaskSequence<'_> {
                 heal_remaining_faults(context, self.run_stop).await;
             }
 
-            context.is_retry = false;
+            let began = Stamp::now();
+            context.first_attempt = None;
             loop {
                 let result = Box::pin(self.attempt(task, context)).await;
                 may_have_nodes = may_have_nodes_after(task, &result.outcome, may_have_nodes);
                 if self.pause_if_failed(task, &result, context).await != Some(PauseChoice::Retry) {
                     break;
                 }
-                context.is_retry = true;
+                context.first_attempt = Some(began);
             }
         }
 

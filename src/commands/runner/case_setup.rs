@@ -197,7 +197,7 @@ impl ContextBuilder<'_> {
             management: None,
             observer: None,
             inspects_nodes: plan.invariants.need_inspections(),
-            is_retry: false,
+            first_attempt: None,
             faults: FaultManager::default(),
             kubeadm_overrides: kubeadm_config_overrides,
         })

@@ -257,6 +257,7 @@ impl ClusterOptions {
             replaced_programs: replaced_programs.collect(),
             changes_by_flags: self.describe_changes(),
             inputs_id: self.identify_inputs(),
+            has_image_flag: self.image.is_some(),
             ..CasePlan::default()
         }
     }

@@ -5,11 +5,10 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use super::examples::{examples_in_group, plan_file_or_example};
-use super::run_files::JUNIT_FILE;
 use joinder_cluster::config_file::Format;
 use joinder_containers::image;
 use joinder_model::workflow::{Problems, ReleaseLabels, closest_name};
-use joinder_report::REPRO_FILE;
+use joinder_report::is_repro_in_artifacts;
 use joinder_system::env;
 use joinder_tasks::plan::{
     ClusterFlags, OFFLINE_VARIABLE, Plan, PlanOptions, PlannedFile, VERSION_VAR,
@@ -221,11 +220,6 @@ fn list_folder(folder: &Path) -> io::Result<FolderListing> {
         }
     }
     Ok(listing)
-}
-
-/// Otherwise `joinder run .` would run each earlier failure again.
-fn is_repro_in_artifacts(file: &Path) -> bool {
-    file.ends_with(REPRO_FILE) && file.with_file_name(JUNIT_FILE).exists()
 }
 
 fn is_kubeadm_or_kind_config(file: &Path) -> bool {

@@ -16,7 +16,7 @@ use joinder_report::ArtifactsWriter;
 use joinder_system::input;
 use joinder_tasks::plan::Step;
 
-pub(super) const JUNIT_FILE: &str = "junit_runner.xml";
+const JUNIT_FILE: &str = "junit_runner.xml";
 const KUBECONFIGS: [&str; 2] = ["kubeconfig", "management.kubeconfig"];
 const KINDER_LANGUAGE: u32 = 1;
 /// The folder for an earlier run whose ID is not known.

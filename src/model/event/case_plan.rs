@@ -47,6 +47,13 @@ pub struct CasePlan {
     #[serde(default)]
     #[serde(rename = "own_image")]
     pub has_custom_image: bool,
+    /// Whether `--image` has named the image.
+    #[serde(
+        rename = "image_flag",
+        default,
+        skip_serializing_if = "std::ops::Not::not"
+    )]
+    pub has_image_flag: bool,
     /// The image that the cluster is created from.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub node_image: Option<Box<UsedImage>>,

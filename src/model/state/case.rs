@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use super::explained_verdict::EvidenceLog;
 use super::{
-    CaseHistory, ExplainedVerdict, KubeadmFailure, OpenTimeRange, Pause, RoundFigures,
-    STARVATION_CHECK, Starvation, TaskRecord, WatchRecord, node_names,
+    CaseHistory, ExplainedVerdict, KubeadmFailure, Pause, RoundFigures, STARVATION_CHECK,
+    Starvation, TaskRecord, WatchRecord, node_names,
 };
 use crate::event::failure::{FailureFacts, InstallerMistake, UnavailableComponent};
 use crate::event::{
@@ -383,18 +383,7 @@ impl Case {
                 self.first_failure.clone_from(failed_task);
                 self.duration = Some(*duration);
             }
-            Event::Paused {
-                reason,
-                task_index,
-                choices,
-            } => self.pauses.push(Pause {
-                time: OpenTimeRange::starting_at(entry.time),
-                reason: reason.clone(),
-                task_index: *task_index,
-                choices: choices.clone(),
-                choice: None,
-            }),
-            Event::Resumed { choice } => self.end_pause(*choice, entry.time),
+            Event::Paused { .. } | Event::Resumed { .. } => self.record_pause(entry),
             Event::InstallerErred { node, mistake } => {
                 self.installer_mistakes.push(RecordedMistake {
                     time: entry.time,

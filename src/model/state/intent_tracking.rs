@@ -36,7 +36,7 @@ impl ClusterState {
                 }
             }
             Event::Paused { .. } => {
-                let nodes = Vec::from_iter(self.nodes.keys().cloned());
+                let nodes: Vec<String> = self.nodes.keys().cloned().collect();
                 self.begin_intents(&IntentSource::Pause, &nodes, Harm::VARIANTS, self.now);
             }
             Event::Resumed { .. } => self.end_intents(&IntentSource::Pause, None),

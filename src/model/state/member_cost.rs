@@ -68,6 +68,11 @@ impl ClusterState {
         members.iter().map(|new| self.measure(new)).collect()
     }
 
+    pub(crate) fn longest_write_gap_ms(&self) -> Option<u64> {
+        let gap = self.etcd_write_gap.longest()?;
+        Some(to_millis(gap.range.duration()))
+    }
+
     /// When the last new member became a working voter.
     pub fn last_arrival_of_member(&self) -> Option<Stamp> {
         let members = self.list_new_members();

@@ -114,7 +114,7 @@ pub struct NodeState {
     /// Its fixed address.
     pub address: Option<IpAddr>,
     /// When its container was created.
-    pub(super) created: Option<Stamp>,
+    pub created: Option<Stamp>,
     /// When its container was running.
     up_since: Option<Stamp>,
     pub is_removed: bool,

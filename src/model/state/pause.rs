@@ -1,7 +1,7 @@
 //! The times in which a case has waited for the user, and the attempts of the tasks that were tried again.
 
 use super::{Case, OpenTimeRange, TaskRecord};
-use crate::event::{PauseChoice, TaskPlan};
+use crate::event::{Event, EventRecord, PauseChoice, TaskPlan};
 use joinder_system::clock::Stamp;
 
 #[derive(Clone, Debug)]
@@ -25,7 +25,25 @@ impl Case {
         pauses.any(|pause| pause.choice == Some(PauseChoice::Keep))
     }
 
-    pub(super) fn end_pause(&mut self, choice: PauseChoice, time: Stamp) {
+    pub(super) fn record_pause(&mut self, entry: &EventRecord) {
+        match &entry.event {
+            Event::Paused {
+                reason,
+                task_index,
+                choices,
+            } => self.pauses.push(Pause {
+                time: OpenTimeRange::starting_at(entry.time),
+                reason: reason.clone(),
+                task_index: *task_index,
+                choices: choices.clone(),
+                choice: None,
+            }),
+            Event::Resumed { choice } => self.end_pause(*choice, entry.time),
+            _ => {}
+        }
+    }
+
+    fn end_pause(&mut self, choice: PauseChoice, time: Stamp) {
         let Some(pause) = self.pauses.last_mut() else {
             return;
         };

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::{Case, CaseStatus, ClusterState, RoundFigures, WatchedClusterState};
 use crate::event::{Event, EventRecord, WatchNotice};
-use joinder_system::clock::{Stamp, to_millis};
+use joinder_system::clock::Stamp;
 
 /// Maximum number of notes and warnings that are kept.
 const MAX_NOTES: usize = 200;
@@ -126,6 +126,18 @@ impl RunState {
                 });
                 self.close_case(entry.time);
             }
+            Event::Paused { reason, .. } => {
+                self.record_note(
+                    entry,
+                    &format!("paused for a repair by hand, because {reason}"),
+                );
+            }
+            Event::Resumed { choice } => {
+                self.record_note(
+                    entry,
+                    &format!("end of the pause: {}", choice.description()),
+                );
+            }
             Event::Note { text } | Event::Warning { text } => self.record_note(entry, text),
             _ => {}
         }
@@ -181,13 +193,12 @@ impl RunState {
             return;
         };
         case.close(time);
-        let write_gap = self.cluster.etcd_write_gap.longest();
         case.figures = RoundFigures {
             new_members: self
                 .clusters()
                 .flat_map(ClusterState::measure_new_members)
                 .collect(),
-            write_gap_ms: write_gap.map(|gap| to_millis(gap.range.duration())),
+            write_gap_ms: self.cluster.longest_write_gap_ms(),
             is_overloaded: case.was_overloaded(),
         };
         self.just_ended_case_index = Some(self.finished_cases.len());

@@ -17,4 +17,4 @@ pub use value::{
     SelectorError, SelectorTerm, Size, Timeouts, VersionConstraint,
 };
 pub use value::{as_text, value_name};
-pub use yaml_text::to_yaml;
+pub use yaml_text::{insert_address_templates, to_yaml};

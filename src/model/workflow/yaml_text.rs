@@ -39,10 +39,7 @@ pub fn to_yaml(workflow: &Value, addresses: &ClusterValues) -> String {
             .map(escape_templates)
             .collect();
         let text = parts.join(ARTIFACTS_PLACEHOLDER);
-        match &pattern {
-            Some(pattern) => insert_templates(&text, pattern, addresses),
-            None => text,
-        }
+        insert_templates(&text, pattern.as_ref(), addresses)
     });
 
     let mut text = String::new();
@@ -60,7 +57,14 @@ fn match_any_value(addresses: &ClusterValues) -> Option<Regex> {
     Regex::new(&format!(r"\b(?:{})\b", values.join("|"))).ok()
 }
 
-fn insert_templates(text: &str, pattern: &Regex, addresses: &ClusterValues) -> String {
+pub fn insert_address_templates(text: &str, addresses: &ClusterValues) -> String {
+    insert_templates(text, match_any_value(addresses).as_ref(), addresses)
+}
+
+fn insert_templates(text: &str, pattern: Option<&Regex>, addresses: &ClusterValues) -> String {
+    let Some(pattern) = pattern else {
+        return text.to_owned();
+    };
     let to_template = |found: &Captures<'_>| {
         let mut named = addresses.iter().filter(|(_, value)| **value == found[0]);
         let template = named
@@ -106,7 +110,7 @@ fn write_entry(text: &mut String, key: &str, value: &Value, prefix: &str, indent
 
     match value {
         Value::String(lines) if is_literal_text(lines) => {
-            write_literal(text, lines, &key_line, indent)
+            write_literal(text, lines, &key_line, indent);
         }
         Value::Object(map) if needs_block && !map.is_empty() => {
             let _ = writeln!(text, "{key_line}");
@@ -132,7 +136,7 @@ fn write_list(text: &mut String, items: &[Value], indent: &str) {
                 write_map(text, map, &first_line_prefix, &other_lines_prefix);
             }
             Value::String(lines) if is_literal_text(lines) => {
-                write_literal(text, lines, &format!("{indent}-"), indent)
+                write_literal(text, lines, &format!("{indent}-"), indent);
             }
             _ => {
                 let _ = writeln!(text, "{indent}- {}", flow_style(item));

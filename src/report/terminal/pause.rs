@@ -2,6 +2,7 @@
 
 use super::rows::{account_lines, labelled_line};
 use crate::account::account_of_pause;
+use joinder_model::event::Role;
 use joinder_model::state::{Case, ClusterState, Pause};
 use joinder_model::text::style::{StyledLine, Tone, paint_lines};
 use joinder_system::clock::human_duration;
@@ -34,25 +35,31 @@ pub(super) fn render_pause(
     format!("{}\n", paint_lines(&lines, use_colour))
 }
 
-/// A shell for each node of the failure, or else for the first node. `None` if there are no nodes.
+/// A command for each node of the failure, or else for the first node. `None` if there are no nodes.
 fn describe_way_in(failed_nodes: &[String], case: &Case, cluster: &ClusterState) -> Option<String> {
     let name = case.cluster_name.as_ref()?;
-    let existing = cluster.nodes.iter().filter(|(_, node)| !node.is_removed);
-    let all: Vec<&str> = existing
-        .map(|(node, _)| case.short_node_name(node))
-        .collect();
+    let mut nodes = Vec::from_iter(&cluster.nodes);
+    nodes.retain(|(_, node)| node.role.is_some() && !node.is_removed);
 
-    let mut nodes = all.clone();
-    nodes.retain(|node| failed_nodes.iter().any(|failed| failed == node));
+    let first = *nodes.first()?;
+    nodes.retain(|(node, _)| {
+        failed_nodes
+            .iter()
+            .any(|failed| failed == case.short_node_name(node))
+    });
     if nodes.is_empty() {
-        nodes.push(all.first()?);
+        nodes.push(first);
     }
 
     let mut lines = vec!["in another terminal:".to_owned()];
-    for node in nodes {
-        lines.push(format!(
-            "   joinder exec -it --name {name} {name}-{node} -- bash"
-        ));
+    for (node, state) in nodes {
+        lines.push(match state.role {
+            // These have no shell.
+            Some(Role::Etcd) => {
+                format!("   joinder exec --name {name} {node} -- etcdctl member list")
+            }
+            _ => format!("   joinder exec -it --name {name} {node} -- bash"),
+        });
     }
     Some(lines.join("\n"))
 }

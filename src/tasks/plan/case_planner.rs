@@ -148,7 +148,8 @@ pub(super) fn plan_case(
     if topology.spec.fast || inputs.cluster.options.fast_upgrades {
         upgrades::enable_shortcuts(&mut workflow.tasks);
     }
-    let standalone = standalone_workflow(root, &workflow.cluster, &topology.spec);
+    let mut standalone = standalone_workflow(root, &workflow.cluster, &topology.spec);
+    write_task_names(&mut standalone, &workflow.tasks);
     upgrades::extend_default_timeouts(&mut workflow.tasks, &standalone, &topology);
     if !inputs.cluster.options.is_recorded {
         check_tasks_and_selectors(&workflow, &topology, watch.as_ref(), &mut findings);
@@ -344,6 +345,19 @@ fn standalone_workflow(root: &YamlNode, written: &ClusterSpec, planned: &Cluster
         workflow["cluster"] = without_nulls(json!(planned_without_fast_flag));
     }
     workflow
+}
+
+/// The tasks of a file that is imported twice have got numbers, without which their names would clash in one file.
+fn write_task_names(parent: &mut Value, tasks: &[Task]) {
+    let written = parent.get_mut("tasks").and_then(Value::as_array_mut);
+    for (written, task) in written.into_iter().flatten().zip(tasks) {
+        if let Some(Value::String(name)) = written.get_mut("name") {
+            name.clone_from(&task.name);
+        }
+        if let Some(group) = written.get_mut("group") {
+            write_task_names(group, task.group_tasks());
+        }
+    }
 }
 
 /// Removes the entries whose value is null from all objects in a JSON value, at any depth.

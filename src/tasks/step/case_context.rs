@@ -54,8 +54,8 @@ pub struct CaseContext {
     pub observer: Option<Observer>,
     /// Whether each control plane is inspected after kubeadm has set it up, because invariants need that.
     pub inspects_nodes: bool,
-    /// Whether the running task is tried again after a pause.
-    pub is_retry: bool,
+    /// When the first attempt began, if the running task is tried again after a pause.
+    pub first_attempt: Option<Stamp>,
     /// Faults that outlast one step, and the proxies that record kubeadm's calls to etcd.
     pub faults: FaultManager,
     /// Changes to how kubeadm is run.

@@ -22,7 +22,7 @@ use joinder_cluster::{
     Cluster, FIRST_CONTROL_PLANE, NodeSetup, PartialCluster, Topology, member_list,
 };
 use joinder_model::event::Operation;
-use joinder_model::state::TIME_TO_NEXT_USAGE;
+use joinder_model::state::{Case, TIME_TO_NEXT_USAGE};
 use joinder_model::workflow::{Endpoint, Findings, KeyPath, Load, Size};
 use joinder_system::clock::{Stamp, human_duration};
 use joinder_system::stop::Stop;
@@ -294,6 +294,13 @@ async fn start_client_load(
         write_preload(context, cluster, size, value_size, stop).await?;
     }
 
+    // What a new member costs is counted from the last sample before it, which must exist and include the preload.
+    let is_compared =
+        (context.events).read_state(|run| run.current_case.iter().any(Case::is_compared));
+    if is_compared && (load.effective_preload().is_some() || cluster.is_etcd_only()) {
+        pause("a sample of etcd's usage", TIME_TO_NEXT_USAGE, &stop.soft).await?;
+    }
+
     let settings = load_settings(context, load);
     if let Some(observer) = &mut context.observer {
         observer.start_clients(settings);
@@ -343,6 +350,5 @@ async fn write_preload(
     context
         .events
         .note(format!("put {size} into etcd's store in {elapsed}"));
-    // Otherwise the end of the preload would count as a cost of the first new member.
-    Ok(pause("a sample of etcd's usage", TIME_TO_NEXT_USAGE, &stop.soft).await?)
+    Ok(())
 }

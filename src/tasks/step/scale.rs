@@ -15,6 +15,7 @@ use crate::fault::StepActivity;
 use joinder_cluster::node::{Node, Role};
 use joinder_cluster::{Cluster, PlannedNode, ResizedTopology, Topology, remove_node};
 use joinder_model::workflow::{Findings, KeyPath};
+use joinder_system::clock::Stamp;
 use joinder_system::stop::Stop;
 
 /// Changes the number of nodes: removes the last ones, or adds new ones and joins them.
@@ -125,8 +126,8 @@ impl RunStep for Scale {
             reset_and_delete_node(context, &node, task.stop).await?;
         }
 
-        if new_nodes.is_empty() && context.is_retry {
-            let nodes = nodes_of_last_joins(context)?;
+        if let Some(began) = context.first_attempt.filter(|_| new_nodes.is_empty()) {
+            let nodes = nodes_created_since(context, began)?;
             return join_in_order(context, &nodes, self.order, task.stop).await;
         }
         if new_nodes.is_empty() {
@@ -202,14 +203,14 @@ pub(super) async fn add_and_join_nodes(
     join_in_order(context, &nodes, order, stop).await
 }
 
-/// The nodes on which the last kubeadm was a join, whatever its result. Those that an earlier attempt has created are among them.
-fn nodes_of_last_joins(context: &CaseContext) -> Result<Vec<Arc<Node>>> {
+fn nodes_created_since(context: &CaseContext, time: Stamp) -> Result<Vec<Arc<Node>>> {
     let mut nodes = context.cluster()?.nodes.clone();
     context.events.read_state(|run| {
+        let states = &run.cluster.nodes;
         nodes.retain(|node| {
-            let state = run.cluster.nodes.get(&node.name);
-            let last_run = state.and_then(|state| state.kubeadm_runs.last());
-            last_run.is_some_and(|run| run.command == "join")
+            states
+                .get(&node.name)
+                .is_some_and(|it| it.created >= Some(time))
         });
     });
     Ok(nodes)

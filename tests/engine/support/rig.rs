@@ -288,7 +288,7 @@ impl Rig {
             management: None,
             observer: None,
             inspects_nodes: false,
-            is_retry: false,
+            first_attempt: None,
             faults: FaultManager::default(),
             kubeadm_overrides: KubeadmOverrides::from_documents(plan.cluster.kubeadm.as_deref())
                 .expect("checked"),

@@ -24,11 +24,19 @@ pub(in crate::runner) struct CaseFacts {
     /// The invariant whose violation has ended the tasks.
     pub(in crate::runner) fatal_violation: Option<String>,
     pub(super) has_seen_signal: bool,
-    pub(super) is_paused: bool,
+    pub(super) pause: PauseState,
     /// The files for lack of which the cluster went without settings of the user's configuration.
     pub(super) missing_files: Vec<MissingFile>,
     /// Whether the last clean-up has left something.
     pub(super) has_leftovers: bool,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) enum PauseState {
+    #[default]
+    NeverPaused,
+    Paused,
+    Resumed,
 }
 
 impl CaseFacts {
@@ -107,7 +115,8 @@ impl Finding {
         });
         Self {
             // Not each violation has a kind of harm.
-            intended_by: declared_by.or(facts.is_paused.then_some(IntentSource::Pause)),
+            intended_by: declared_by
+                .or((facts.pause == PauseState::Paused).then_some(IntentSource::Pause)),
             verdict,
             is_after_signal: facts.has_seen_signal,
             is_published: false,

@@ -2,14 +2,14 @@
 
 use std::collections::BTreeMap;
 
-use super::case_facts::{CaseFacts, CustomPrograms, Finding, UnhealedFault};
+use super::case_facts::{CaseFacts, CustomPrograms, Finding, PauseState, UnhealedFault};
 use super::decided_task::{TaskDecision, decide_task};
 use super::decision::{Decision, decide_case};
 use super::ruling::{add_advice, may_be_known_bug};
 use super::running_task::RunningTask;
 use joinder_model::event::{
     CheckId, Event, EventRecord, Evidence, Harm, INVARIANTS_TASK, INVARIANTS_TASK_INDEX, Judgement,
-    Operation, Outcome, Verdict, WatchNotice,
+    Operation, Outcome, PauseChoice, Verdict, WatchNotice,
 };
 use joinder_model::state::ClusterState;
 use joinder_tasks::invariant::{InvariantChecker, InvariantVerdict};
@@ -150,12 +150,23 @@ impl Judge {
             }
             Event::Cleaned { leftovers, .. } => self.facts.has_leftovers = !leftovers.is_empty(),
             Event::StopRequested => self.facts.has_seen_signal = true,
-            Event::Paused { .. } => self.facts.is_paused = true,
-            Event::Resumed { .. } => {
-                self.facts.is_paused = false;
-                self.facts.fatal_violation = None;
-            }
+            Event::Paused { .. } => self.facts.pause = PauseState::Paused,
+            Event::Resumed { choice } => self.resume(*choice),
             _ => {}
+        }
+    }
+
+    fn resume(&mut self, choice: PauseChoice) {
+        self.facts.pause = PauseState::Resumed;
+        self.facts.fatal_violation = None;
+
+        // A new attempt has to meet what the last one has violated.
+        if choice == PauseChoice::Retry {
+            for finding in &self.facts.findings {
+                if finding.is_published && finding.verdict.judgement.verdict == Verdict::Fail {
+                    self.checker.resume(finding.verdict.invariant);
+                }
+            }
         }
     }
 

@@ -1,6 +1,6 @@
 //! Decides whether a case has passed, from the rulings on its failed checks.
 
-use super::case_facts::{CaseFacts, Finding};
+use super::case_facts::{CaseFacts, Finding, PauseState};
 use super::decided_task::{DecidedTask, TaskFailure, any_inconclusive, decide_task};
 use super::overload;
 use super::ruling::{CaseReview, FailedCheck, Ruling, add_advice};
@@ -73,7 +73,10 @@ pub(super) fn decide_case(
     let mut failures = list_failed_checks(plan, facts, &tasks, &findings);
     failures.retain(|check| matches!(review.rule_on(*check), Ruling::Overload | Ruling::Failed));
     let is_overload = |check: &FailedCheck<'_>| review.rule_on(*check) == Ruling::Overload;
-    let has_only_timeouts = !failures.is_empty() && failures.iter().all(is_overload);
+    // What the user may have done in a pause is not known, so nothing that follows counts in the case's favour.
+    let has_only_timeouts = facts.pause == PauseState::NeverPaused
+        && !failures.is_empty()
+        && failures.iter().all(is_overload);
     let stopped = facts.has_seen_signal && failures.iter().all(|check| is_after_signal(*check));
 
     // Only a case that ran to its end without any failure shows that a known bug did not occur.
@@ -238,6 +241,10 @@ fn conclude_findings(
             _ => verdicts.push(judgement),
         }
     }
+
+    // An invariant that was checked again in a retry has its verdict from the first attempt.
+    let violations = facts.list_violations();
+    verdicts.retain(|it| it.verdict == Verdict::Fail || !violations.contains(&it.name.to_string()));
 
     for intended in findings.iter().rev().filter(|it| it.intended_by.is_some()) {
         mention_intended_harm(&mut verdicts, intended);

@@ -363,7 +363,7 @@ impl RoundTimes {
             init: init_duration(run, case).map(to_millis),
             joins: operation_millis(case, Operation::AllJoins),
             ready: operation_millis(case, Operation::WaitForReady),
-            write_gap: case.figures.write_gap_ms,
+            write_gap: run.cluster.longest_write_gap_ms(),
             tasks,
         }
     }

@@ -394,7 +394,7 @@ fn new_step_context(
         events: events.clone(),
         seed: random::seed().unwrap_or_default(),
         inspects_nodes: options.inspects_nodes && !options.dry_run,
-        is_retry: false,
+        first_attempt: None,
 
         // Only a workflow has these.
         overrides: FileOverrides::default(),

@@ -340,7 +340,7 @@ impl Join {
         stop: &Stop,
     ) -> Result<()> {
         let mut nodes = nodes.to_vec();
-        if context.is_retry {
+        if context.first_attempt.is_some() {
             nodes = without_joined_nodes(context, nodes).await?;
         }
         let nodes = nodes.as_slice();
