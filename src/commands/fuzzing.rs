@@ -7,7 +7,6 @@ use std::path::Path;
 use crate::runner::Replay;
 use joinder_diagnosis::{Clues, Source, diagnose};
 use joinder_model::event::upstream::kubeadm;
-use joinder_model::record;
 use joinder_system::process::{LineSplitter, Pipe};
 use joinder_system::secret::Redactor;
 use joinder_tasks::kinder;
@@ -36,11 +35,8 @@ pub fn kinder_workflow(input: &[u8]) {
 /// Takes the input as a run's `events.jsonl`: makes all reports from it, and judges it again.
 pub fn events(input: &[u8]) {
     with_file("events.jsonl", input, |folder, _| {
-        if joinder_report::rebuild_report(folder).is_ok() {
-            let mut replay = Replay::default();
-            record::read_events(folder, |entry| drop(replay.apply(entry)))
-                .expect("it was read before");
-        }
+        let mut replay = Replay::default();
+        let _ = joinder_report::rebuild_report_with(folder, |entry| drop(replay.apply(entry)));
     });
 }
 

@@ -8,8 +8,8 @@ use thiserror::Error;
 
 use super::account::{account_of, account_of_known_failure};
 use super::case_files::{
-    ReportFile, list_reports, render_case_files, render_junit_file, render_junit_file_without_case,
-    render_run_files,
+    ReportFile, list_reports, render_case_files, render_index_file, render_junit_file,
+    render_junit_file_without_case, render_page_file,
 };
 use super::ci::junit;
 use super::task_logs::TaskLogs;
@@ -159,7 +159,9 @@ impl ArtifactsWriter {
     pub(super) fn finish(&mut self, run: &RunState) -> Result<PathBuf, ArtifactsError> {
         // If this run is merged into another one later, that one writes these files.
         if !self.will_be_merged {
-            for file in render_run_files(run, None) {
+            // The last case's page was written when it ended, but only now can it show the run's exit code.
+            let last_page = run.cases().last().map(|case| render_page_file(run, case));
+            for file in last_page.into_iter().chain(render_index_file(run)) {
                 self.write_file(file);
             }
         }
@@ -193,7 +195,7 @@ impl ArtifactsWriter {
     fn write_ended_case(&mut self, entry: &EventRecord, run: &RunState, case: &Case) {
         // A case that runs in parallel with others is later merged into the whole run, which then writes its files.
         if !self.will_be_merged {
-            for file in render_case_files(run, case, entry.time, None) {
+            for file in render_case_files(run, case, entry.time) {
                 self.write_file(file);
             }
         }
@@ -232,7 +234,7 @@ impl ArtifactsWriter {
                 .junit_changes
                 .is_multiple_of(changes_per_junit_write(case));
             if is_write_due {
-                self.write_file(render_junit_file(case, entry.time, None));
+                self.write_file(render_junit_file(case, entry.time));
             }
         }
 

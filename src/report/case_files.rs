@@ -89,40 +89,29 @@ impl ReportFile {
     }
 }
 
-/// The files of a case that has just ended or was interrupted. `damage` says what is wrong with its record.
-pub(super) fn render_case_files(
-    run: &RunState,
-    case: &Case,
-    now: Stamp,
-    damage: Option<&str>,
-) -> Vec<ReportFile> {
-    let mut files = vec![render_junit_file(case, now, damage)];
-    files.extend(render_page_and_trace(run, case, damage));
-    files
+/// The files of a case that has just ended or was interrupted.
+pub(super) fn render_case_files(run: &RunState, case: &Case, now: Stamp) -> [ReportFile; 3] {
+    [
+        render_junit_file(case, now),
+        render_page_file(run, case),
+        ReportFile::in_case_folder(case, trace::FILE_NAME, Ok(trace::render_trace(run, case))),
+    ]
 }
 
-/// Renders the files that can only be completed at the end of a run.
-pub(super) fn render_run_files(run: &RunState, damage: Option<&str>) -> Vec<ReportFile> {
-    let mut files = Vec::new();
-    // The last case's files were written when it ended, but only now can its page show the run's exit code.
-    if let Some(case) = run.cases().last() {
-        files.extend(render_page_and_trace(run, case, damage));
-    }
-    if has_several_cases(run) {
-        files.push(ReportFile {
-            path: html::INDEX_FILE.into(),
-            content: html::render_index(run, damage),
-        });
-    }
-    files
+pub(super) fn render_page_file(run: &RunState, case: &Case) -> ReportFile {
+    ReportFile::in_case_folder(case, html::CASE_PAGE_FILE, html::render_page(run, case))
 }
 
-pub(super) fn render_junit_file(case: &Case, now: Stamp, damage: Option<&str>) -> ReportFile {
-    ReportFile::in_case_folder(
-        case,
-        junit::FILE_NAME,
-        junit::render_case(case, now, damage),
-    )
+/// `None` for a run with only one case.
+pub(super) fn render_index_file(run: &RunState) -> Option<ReportFile> {
+    has_several_cases(run).then(|| ReportFile {
+        path: html::INDEX_FILE.into(),
+        content: html::render_index(run),
+    })
+}
+
+pub(super) fn render_junit_file(case: &Case, now: Stamp) -> ReportFile {
+    ReportFile::in_case_folder(case, junit::FILE_NAME, junit::render_case(case, now))
 }
 
 /// The JUnit file of a run that ended before its first case.
@@ -131,15 +120,4 @@ pub(super) fn render_junit_file_without_case(exit_code: u8, duration: Duration) 
         path: junit::FILE_NAME.into(),
         content: junit::render_run_without_case(exit_code, duration),
     }
-}
-
-fn render_page_and_trace(run: &RunState, case: &Case, damage: Option<&str>) -> [ReportFile; 2] {
-    [
-        ReportFile::in_case_folder(
-            case,
-            html::CASE_PAGE_FILE,
-            html::render_page(run, case, damage),
-        ),
-        ReportFile::in_case_folder(case, trace::FILE_NAME, trace::render_trace(run, case)),
-    ]
 }

@@ -33,7 +33,7 @@ pub use artifacts::ArtifactsError;
 pub use artifacts::ArtifactsWriter;
 pub use html::{GridCell, GridRow, PageFinding, SearchPage, UnretriedCall};
 pub use issue::{Confirmation, read_account, render_confirmed_issue, render_issue};
-pub use rebuild::rebuild_report;
+pub use rebuild::{rebuild_report, rebuild_report_with};
 pub use reporter::ArtifactsResult;
 pub use reporter::Reporter;
 pub use results_json::results_as_json;

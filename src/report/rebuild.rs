@@ -5,14 +5,14 @@
 
 use std::path::{Path, PathBuf};
 
-use super::case_files::{ReportFile, avoid_foreign_file, render_case_files, render_run_files};
+use super::case_files::{ReportFile, avoid_foreign_file, render_case_files, render_index_file};
 use super::case_queries::has_several_cases;
 use super::html;
 use super::terminal::output_mode::View;
 use super::terminal::summary::render_summary;
-use joinder_model::record::{EndEvent, RecordError, describe_damage, events_file, read_events};
-use joinder_model::state::RunState;
-use joinder_system::clock::Stamp;
+use joinder_model::event::{Event, EventRecord};
+use joinder_model::record::{EndEvent, RecordError, RecordReader, describe_damage, events_file};
+use joinder_model::state::{Purpose, RunState};
 
 #[derive(Debug)]
 pub struct RebuiltReport {
@@ -28,20 +28,35 @@ pub struct RebuiltReport {
 
 /// Recreates the pages, traces and JUnit files of the run in `dir` from its recorded events.
 pub fn rebuild_report(dir: &Path) -> Result<RebuiltReport, RecordError> {
-    let mut run = RunState::default();
-    let warnings = replay_and_write_cases(dir, &mut run, None)?;
-    // Defects are only known once the whole record is read, so the files of a damaged one are written twice.
-    let damage = describe_damage(&warnings);
-    if damage.is_some() {
-        run = RunState::default();
-        replay_and_write_cases(dir, &mut run, damage.as_deref())?;
+    rebuild_report_with(dir, |_| {})
+}
+
+/// The same, and passes each event on to `on_event`, so that the record is read only once.
+pub fn rebuild_report_with(
+    dir: &Path,
+    mut on_event: impl FnMut(&EventRecord),
+) -> Result<RebuiltReport, RecordError> {
+    let mut run = RunState::only_for(Purpose::Reporting);
+    let mut reader = RecordReader::open(dir)?;
+    while let Some(entry) = reader.next_event()? {
+        // The state has only the cluster of the newest case. What is damaged further on cannot have been part of this one.
+        if matches!(entry.event, Event::CaseStarted { .. }) {
+            let warnings = reader.warnings().messages(EndEvent::Present);
+            write_last_case(dir, &mut run, &warnings)?;
+        }
+        run.apply(&entry);
+        on_event(&entry);
     }
     if run.cases().next().is_none() {
         return Err(RecordError::NoCase {
             path: events_file(dir),
         });
     }
-    write_files(dir, render_run_files(&run, damage.as_deref()))?;
+
+    let end_event = EndEvent::present_if_some(run.finished);
+    let warnings = reader.warnings().messages(end_event);
+    write_last_case(dir, &mut run, &warnings)?;
+    write_files(dir, render_index_file(&run))?;
 
     let first_page = if has_several_cases(&run) {
         html::INDEX_FILE
@@ -58,41 +73,18 @@ pub fn rebuild_report(dir: &Path) -> Result<RebuiltReport, RecordError> {
     })
 }
 
-/// Applies the events that are recorded in `dir` to `run`, and writes the files of each case. Returns
-/// warnings about defects of the record.
-fn replay_and_write_cases(
-    dir: &Path,
-    run: &mut RunState,
-    damage: Option<&str>,
-) -> Result<Vec<String>, RecordError> {
-    let mut last_event_time = Stamp::default();
-    // The callback cannot return an error, so it keeps the first one here and writes nothing more.
-    let mut write_result = Ok(());
-    let warnings = read_events(dir, |entry| {
-        run.apply(entry);
-        last_event_time = entry.time;
-        // Each case is written as soon as it ends, because the files of a thousand cases do not fit into memory.
-        if write_result.is_ok()
-            && let Some(case) = run.just_ended()
-        {
-            write_result = write_files(dir, render_case_files(run, case, entry.time, damage));
-        }
-    })?;
-    write_result?;
-
-    // A run that was killed leaves a case without an end.
-    if let Some(unfinished) = &run.current_case {
-        write_files(
-            dir,
-            render_case_files(run, unfinished, last_event_time, damage),
-        )?;
+/// `warnings` are those about the record up to here.
+fn write_last_case(dir: &Path, run: &mut RunState, warnings: &[String]) -> Result<(), RecordError> {
+    if let Some(case) = run.last_case_mut() {
+        case.record_damage = describe_damage(warnings);
     }
-
-    // `finished` is set by the run's last event. If that is missing, there is a warning too.
-    Ok(warnings.messages(EndEvent::present_if_some(run.finished)))
+    match run.cases().last() {
+        Some(case) => write_files(dir, render_case_files(run, case, run.cluster.now)),
+        None => Ok(()),
+    }
 }
 
-fn write_files(dir: &Path, files: Vec<ReportFile>) -> Result<(), RecordError> {
+fn write_files(dir: &Path, files: impl IntoIterator<Item = ReportFile>) -> Result<(), RecordError> {
     for file in files {
         let path = dir.join(&file.path);
         file.write_into(dir)
@@ -106,7 +98,7 @@ mod tests {
     use std::fs;
 
     use super::*;
-    use joinder_model::event::{EVENT_FORMAT, EventRecord};
+    use joinder_model::event::EVENT_FORMAT;
     use joinder_model::record::fixture::{json_lines, record_text, run_folder};
     use joinder_model::state::fixture::RunFixture;
 
@@ -299,7 +291,7 @@ mod tests {
         assert!(matches!(result, Err(RecordError::FolderOutsideRun { .. })));
         assert_eq!(
             file_names(dir.path()),
-            ["01-case", "02-case", "events.jsonl"],
+            ["01-case", "events.jsonl"],
             "a thousand rounds do not fit into memory"
         );
     }

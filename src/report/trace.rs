@@ -1,8 +1,7 @@
 //! `trace.json`: a case in Chrome's trace format, for Perfetto. The format calls a row a thread (`tid`), a group of
 //! rows a process (`pid`), and a bar a slice.
 
-use std::io;
-
+use serde::Serialize;
 use serde_json::{Value, json};
 
 use super::periods::{
@@ -51,13 +50,19 @@ const MAX_MICROSECONDS: u64 = (1 << 53) - 1;
 
 /// Renders a case in Chrome's trace format, which Perfetto shows as rows of bars. The cluster, the clients and each
 /// node get a group of rows.
-pub(super) fn render_trace(run: &RunState, case: &Case) -> io::Result<Vec<u8>> {
+pub(super) fn render_trace(run: &RunState, case: &Case) -> Vec<u8> {
     let cluster = &run.cluster;
+    let about = json!({
+        "case": case.name,
+        "kubernetes": case.kubernetes,
+        "etcd": case.etcd,
+        "image": case.image,
+    });
     let mut trace = TraceBuilder {
         case,
         cluster,
         origin: run.time_origin.unwrap_or(case.began),
-        events: Vec::new(),
+        json: format!(r#"{{"displayTimeUnit":"ms","otherData":{about},"traceEvents":["#).into(),
     };
 
     trace.add_row_group(CLUSTER_PID, "cluster");
@@ -70,17 +75,52 @@ pub(super) fn render_trace(run: &RunState, case: &Case) -> io::Result<Vec<u8>> {
         trace.add_node(FIRST_NODE_PID + index, name, node);
     }
 
-    let document = json!({
-        "displayTimeUnit": "ms",
-        "otherData": {
-            "case": case.name,
-            "kubernetes": case.kubernetes,
-            "etcd": case.etcd,
-            "image": case.image,
-        },
-        "traceEvents": trace.events,
-    });
-    Ok(serde_json::to_vec(&document)?)
+    let mut json = trace.json;
+    json.pop_if(|last| *last == b',');
+    json.extend(b"]}");
+    json
+}
+
+/// An event of the format.
+#[derive(Serialize)]
+struct TraceEvent<'a> {
+    #[serde(rename = "ph")]
+    kind: &'static str,
+    pid: usize,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    tid: Option<usize>,
+    name: &'a str,
+    /// In microseconds, as the duration.
+    #[serde(rename = "ts", skip_serializing_if = "Option::is_none")]
+    time: Option<u64>,
+    #[serde(rename = "dur", skip_serializing_if = "Option::is_none")]
+    duration: Option<u64>,
+    #[serde(rename = "s", skip_serializing_if = "Option::is_none")]
+    scope: Option<&'static str>,
+    /// Viewers show them when the event is selected.
+    args: &'a Value,
+}
+
+impl<'a> TraceEvent<'a> {
+    fn in_group(kind: &'static str, pid: usize, name: &'a str, args: &'a Value) -> Self {
+        Self {
+            kind,
+            pid,
+            tid: None,
+            name,
+            time: None,
+            duration: None,
+            scope: None,
+            args,
+        }
+    }
+
+    fn in_row(kind: &'static str, row: Row, name: &'a str, args: &'a Value) -> Self {
+        Self {
+            tid: Some(row.tid),
+            ..Self::in_group(kind, row.pid, name, args)
+        }
+    }
 }
 
 #[derive(Clone, Copy)]
@@ -93,7 +133,8 @@ struct TraceBuilder<'a> {
     case: &'a Case,
     cluster: &'a ClusterState,
     origin: Stamp,
-    events: Vec<Value>,
+    /// The document so far. A long run has too many events for a tree of values.
+    json: Vec<u8>,
 }
 
 /// What a case consists of.
@@ -287,14 +328,10 @@ impl TraceBuilder<'_> {
         for series in self.cluster.measurements.over_time(node) {
             let name = format!("{} {}", series.component, name_with_unit(series.measure));
             for (time, value) in series.points(MAX_POINTS_PER_COUNTER) {
-                // In Chrome's trace format, `ph` is the type of an event and `ts` is its time.
-                self.events.push(json!({
-                    "ph": COUNTER_EVENT,
-                    "pid": pid,
-                    "name": name,
-                    "ts": self.microseconds(time),
-                    "args": {"value": value},
-                }));
+                self.add_event(&TraceEvent {
+                    time: Some(self.microseconds(time)),
+                    ..TraceEvent::in_group(COUNTER_EVENT, pid, &name, &json!({"value": value}))
+                });
             }
         }
     }
@@ -304,66 +341,51 @@ impl TraceBuilder<'_> {
 impl TraceBuilder<'_> {
     /// Names a group of rows, which the format calls a process, and makes viewers sort it by its `pid`.
     fn add_row_group(&mut self, pid: usize, name: &str) {
-        self.add_process_metadata(pid, "process_name", &json!({"name": name}));
-        self.add_process_metadata(pid, "process_sort_index", &json!({"sort_index": pid}));
-    }
-
-    fn add_process_metadata(&mut self, pid: usize, key: &str, args: &Value) {
-        self.events
-            .push(json!({"ph": METADATA_EVENT, "pid": pid, "name": key, "args": args}));
+        for (key, args) in [
+            ("process_name", json!({"name": name})),
+            ("process_sort_index", json!({"sort_index": pid})),
+        ] {
+            self.add_event(&TraceEvent::in_group(METADATA_EVENT, pid, key, &args));
+        }
     }
 
     /// Names a row, which the format calls a thread, and makes viewers sort it by its `tid`.
     fn add_row(&mut self, pid: usize, tid: usize, name: &str) -> Row {
         let row = Row { pid, tid };
-        self.add_thread_metadata(row, "thread_name", &json!({"name": name}));
-        self.add_thread_metadata(row, "thread_sort_index", &json!({"sort_index": tid}));
+        for (key, args) in [
+            ("thread_name", json!({"name": name})),
+            ("thread_sort_index", json!({"sort_index": tid})),
+        ] {
+            self.add_event(&TraceEvent::in_row(METADATA_EVENT, row, key, &args));
+        }
         row
     }
 
-    fn add_thread_metadata(&mut self, row: Row, key: &str, args: &Value) {
-        self.events.push(json!({
-            "ph": METADATA_EVENT,
-            "pid": row.pid,
-            "tid": row.tid,
-            "name": key,
-            "args": args,
-        }));
-    }
-
-    /// Adds an event with a duration, which viewers draw as a bar. They show `args` when it is
-    /// selected.
     fn add_bar(&mut self, row: Row, name: &str, range: TimeRange, args: &Value) {
         let start = self.microseconds(range.start);
-        let duration = self.microseconds(range.end).saturating_sub(start);
-        self.events.push(json!({
-            "ph": SLICE_EVENT,
-            "pid": row.pid,
-            "tid": row.tid,
-            "name": name,
-            "ts": start,
-            "dur": duration,
-            "args": args,
-        }));
+        self.add_event(&TraceEvent {
+            time: Some(start),
+            duration: Some(self.microseconds(range.end).saturating_sub(start)),
+            ..TraceEvent::in_row(SLICE_EVENT, row, name, args)
+        });
     }
 
     fn add_plain_bar(&mut self, row: Row, name: &str, range: TimeRange) {
         self.add_bar(row, name, range, &json!({}));
     }
 
-    /// Adds an event without a duration to the Chrome trace. Viewers draw it as a mark, and show `args` when it is
-    /// selected.
+    /// Adds an event without a duration, which viewers draw as a mark.
     fn add_instant(&mut self, row: Row, name: &str, time: Stamp, args: &Value) {
-        // The format calls the type `ph`, the scope `s`, the row `pid` and `tid`, and the time `ts`.
-        self.events.push(json!({
-            "ph": INSTANT_EVENT,
-            "s": THREAD_SCOPE,
-            "pid": row.pid,
-            "tid": row.tid,
-            "name": name,
-            "ts": self.microseconds(time),
-            "args": args,
-        }));
+        self.add_event(&TraceEvent {
+            time: Some(self.microseconds(time)),
+            scope: Some(THREAD_SCOPE),
+            ..TraceEvent::in_row(INSTANT_EVENT, row, name, args)
+        });
+    }
+
+    fn add_event(&mut self, event: &TraceEvent<'_>) {
+        serde_json::to_writer(&mut self.json, event).expect("a vector takes any JSON");
+        self.json.push(b',');
     }
 
     fn microseconds(&self, time: Stamp) -> u64 {
@@ -396,7 +418,7 @@ pub(super) mod tests {
 
     fn trace_of(fixture: &RunFixture) -> Value {
         let run = final_state(fixture);
-        let bytes = render_trace(&run, run.cases().last().expect("a case")).expect("written");
+        let bytes = render_trace(&run, run.cases().last().expect("a case"));
         serde_json::from_slice(&bytes).expect("JSON")
     }
 

@@ -9,7 +9,7 @@ use super::LoadSettings;
 use crate::node::Node;
 use joinder_agent::{Call, CallResult};
 use joinder_model::event::FinalRead;
-use joinder_model::state::{Bus, ClusterState};
+use joinder_model::state::{Bus, ClusterState, UniqueWrites};
 
 const BASE_TIMEOUT: Duration = Duration::from_secs(10);
 /// Listing takes a few microseconds for each key on an idle machine.
@@ -58,6 +58,6 @@ pub async fn read_back_writes(
 
 fn timeout_for(state: &ClusterState) -> Duration {
     let writes = state.client_history.unique_writes.values();
-    let key_count: usize = writes.map(Vec::len).sum();
+    let key_count: usize = writes.map(UniqueWrites::count).sum();
     BASE_TIMEOUT + TIMEOUT_PER_KEY.saturating_mul(key_count.try_into().unwrap_or(u32::MAX))
 }

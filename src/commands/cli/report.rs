@@ -8,7 +8,7 @@ use crate::qualify::ComparisonFolder;
 use crate::runner::{Conclusion, InconclusivePolicy, Replay, decide_exit_code};
 use joinder_model::ledger::statistics::RoundOutcome;
 use joinder_model::ledger::{self, LedgerSummary};
-use joinder_model::record::{self, RecordError, events_file, find_run_of_case};
+use joinder_model::record::{events_file, find_run_of_case};
 
 /// Prints a table of the results in ledgers, the files in which `joinder run --repeat` writes one line for each run of a case.
 /// It merges the parts of a sharded job, so it exits as one run of all these rounds would.
@@ -42,8 +42,13 @@ pub(super) fn print_issue(run: &Path) -> CommandResult {
 
 /// Writes a run's report files again from its events, and prints the path of its page.
 pub(super) fn rebuild_report(run: &Path, verbose: bool) -> CommandResult {
-    let folder = &run_folder(run)?;
-    let rebuilt = joinder_report::rebuild_report(folder)?;
+    // Verdicts can differ from the recorded ones if another version of joinder recorded the run.
+    let mut replay = Replay::default();
+    let mut differences = Vec::new();
+    let rebuilt = joinder_report::rebuild_report_with(&run_folder(run)?, |entry| {
+        differences.extend(replay.apply(entry));
+    })?;
+
     let summary = if verbose {
         &rebuilt.verbose_summary
     } else {
@@ -51,21 +56,11 @@ pub(super) fn rebuild_report(run: &Path, verbose: bool) -> CommandResult {
     };
     stderr::print(summary.trim_matches('\n'));
     stderr::warn_each(&rebuilt.warnings);
-    warn_of_changed_verdicts(folder)?;
+    for difference in differences {
+        stderr::warn(format!("judged again, {difference}"));
+    }
 
     stdout::print_text(&format!("{}\n", rebuilt.page.display()))
-}
-
-/// Judges the recorded events again, and warns of each verdict that differs from the recorded one. That can happen if another
-/// version of joinder recorded the run.
-fn warn_of_changed_verdicts(folder: &Path) -> Result<(), RecordError> {
-    let mut replay = Replay::default();
-    record::read_events(folder, |entry| {
-        for difference in replay.apply(entry) {
-            stderr::warn(format!("judged again, {difference}"));
-        }
-    })?;
-    Ok(())
 }
 
 /// The folder of a run, which the user may name by the folder itself or by the events file in it. Any other file, and `-` for

@@ -1,8 +1,10 @@
 //! Masks the secrets in events, before any writer gets them.
 
+use std::borrow::Cow;
+
 use serde_json::Value;
 
-use super::{CasePlan, Event, EventRecord};
+use super::{CallOutcome, CasePlan, EtcdSample, Event, EventRecord, Member, MemberStatus};
 use joinder_system::secret::{self, MASK};
 
 impl EventRecord {
@@ -13,6 +15,9 @@ impl EventRecord {
     #[must_use]
     pub fn mask_secrets(self) -> Self {
         remember_secrets_of_case(&self.event);
+        if is_sample_without_secret(&self.event) {
+            return self;
+        }
 
         let Some(event) = secret::mask_data(&self.event) else {
             // There is nothing that can be masked.
@@ -20,6 +25,46 @@ impl EventRecord {
         };
         Self { event, ..self }
     }
+}
+
+/// Samples and client calls are nearly all events, and mostly numbers. It is much quicker to search only their few texts.
+fn is_sample_without_secret(event: &Event) -> bool {
+    match event {
+        Event::UsageSampled {
+            node, component, ..
+        } => has_no_secret(node) && has_no_secret(component),
+        Event::MetricsSampled { node, .. } => has_no_secret(node),
+        Event::ClientCallFinished { call } if call.outcome == CallOutcome::Ok => {
+            has_no_secret(&call.client) && has_no_secret(&call.node) && has_no_secret(&call.key)
+        }
+        Event::EtcdSampled {
+            node,
+            sample:
+                EtcdSample {
+                    members: Some(members),
+                    status:
+                        Some(MemberStatus {
+                            version, errors, ..
+                        }),
+                    error: None,
+                    ..
+                },
+        } => {
+            errors.is_empty()
+                && has_no_secret(node)
+                && has_no_secret(version)
+                && members.iter().all(is_member_without_secret)
+        }
+        _ => false,
+    }
+}
+
+fn is_member_without_secret(member: &Member) -> bool {
+    has_no_secret(&member.name) && matches!(&member.peer_urls[..], [url] if has_no_secret(url))
+}
+
+fn has_no_secret(text: &str) -> bool {
+    matches!(secret::mask(text), Cow::Borrowed(_))
 }
 
 /// If a case starts with this event, adds the secrets in its variables and its workflow to the known secrets.

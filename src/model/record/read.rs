@@ -1,12 +1,13 @@
 //! Reads a record, which may be incomplete, damaged, malicious, or from another version.
 
-use std::io;
+use std::io::{self, BufRead};
 use std::path::{Component, Path, PathBuf};
 
 use serde::Deserialize;
 
 use super::EVENTS_FILE;
 use super::error::{DamagedLine, RecordError};
+use super::frequent_events;
 use super::json_lines::{Line, describe_error, read_line};
 use super::warnings::ReadWarnings;
 use crate::event::{EVENT_FORMAT, Event, EventRecord, OLDEST_EVENT_FORMAT};
@@ -54,18 +55,48 @@ pub fn read_events_with_secrets(
     dir: &Path,
     mut on_event: impl FnMut(EventRecord),
 ) -> Result<ReadWarnings, RecordError> {
-    let mut parser = LineParser {
-        path: events_file(dir),
-        ..LineParser::default()
-    };
-    let mut file = input::open(&parser.path).map_err(|cause| parser.read_error(cause))?;
-
-    while let Some(line) = read_line(&mut file).map_err(|cause| parser.read_error(cause))? {
-        if let Some(entry) = parser.parse(&line)? {
-            on_event(entry);
-        }
+    let mut reader = RecordReader::open(dir)?;
+    while let Some(entry) = reader.next_with_secrets()? {
+        on_event(entry);
     }
-    parser.finish()
+    Ok(reader.parser.warnings)
+}
+
+/// Reads the events of a run one by one, for a caller that must know how far they were undamaged.
+pub struct RecordReader {
+    file: Box<dyn BufRead>,
+    parser: LineParser,
+}
+
+impl RecordReader {
+    pub fn open(dir: &Path) -> Result<Self, RecordError> {
+        let parser = LineParser {
+            path: events_file(dir),
+            ..LineParser::default()
+        };
+        let file = input::open(&parser.path).map_err(|cause| parser.read_error(cause))?;
+        Ok(Self { file, parser })
+    }
+
+    /// The next event, with its secrets masked.
+    pub fn next_event(&mut self) -> Result<Option<EventRecord>, RecordError> {
+        Ok(self.next_with_secrets()?.map(EventRecord::mask_secrets))
+    }
+
+    /// What is wrong with the lines so far.
+    pub fn warnings(&self) -> &ReadWarnings {
+        &self.parser.warnings
+    }
+
+    fn next_with_secrets(&mut self) -> Result<Option<EventRecord>, RecordError> {
+        let Self { file, parser } = self;
+        while let Some(line) = read_line(file).map_err(|cause| parser.read_error(cause))? {
+            if let Some(entry) = parser.parse(&line)? {
+                return Ok(Some(entry));
+            }
+        }
+        parser.require_event().map(|()| None)
+    }
 }
 
 /// Turns the lines of one record into events, and counts what is wrong with them.
@@ -89,7 +120,11 @@ impl LineParser {
             self.check_format(line)?;
         }
 
-        match serde_json::from_slice::<EventRecord>(&line.bytes) {
+        let parsed = match frequent_events::parse(&line.bytes) {
+            Some(entry) => Ok(entry),
+            None => serde_json::from_slice(&line.bytes),
+        };
+        match parsed {
             Ok(entry) => {
                 self.has_read_event = true;
                 self.track_sequence(entry.seq);
@@ -195,14 +230,14 @@ impl LineParser {
         }
     }
 
-    /// The warnings about the whole record, or an error if it had no readable event at all.
-    fn finish(self) -> Result<ReadWarnings, RecordError> {
+    /// Fails if the record had no readable event at all.
+    fn require_event(&mut self) -> Result<(), RecordError> {
         if self.has_read_event {
-            return Ok(self.warnings);
+            return Ok(());
         }
         Err(RecordError::NoEvent {
-            path: self.path,
-            reason: self.warnings.into_no_event_reason(),
+            path: self.path.clone(),
+            reason: std::mem::take(&mut self.warnings).into_no_event_reason(),
         })
     }
 }
@@ -219,7 +254,7 @@ mod tests {
     use super::*;
     use crate::record::EndEvent;
     use crate::record::fixture::{json_lines, record_text, run_folder};
-    use crate::state::fixture::RunFixture;
+    use crate::state::fixture::{self, RunFixture};
     use joinder_system::arbitrary::check_texts;
 
     fn warnings_for(lines: &[String]) -> Vec<String> {
@@ -248,6 +283,26 @@ mod tests {
             warnings_for(&doubled),
             ["1 event is repeated or out of order; the report may be wrong"]
         );
+    }
+
+    #[test]
+    fn a_secret_is_masked_in_any_text_of_a_sample_or_a_call() {
+        const TOKEN: &str = "sample.0123456789abcdef";
+        let mut lines = Vec::new();
+        for line in json_lines(&fixture::frequent_events()) {
+            for (index, quote) in line.match_indices('"') {
+                let (before, after) = line.split_at(index + quote.len());
+                lines.push(format!("{before}{TOKEN} {after}"));
+            }
+        }
+        let dir = run_folder(&lines.join("\n"));
+
+        let mut entries = Vec::new();
+        read_events(dir.path(), |entry| entries.push(entry.clone())).expect("read");
+
+        let read = record_text(&entries);
+        assert!(!read.contains(TOKEN), "{read}");
+        assert_eq!(read.matches("[redacted]").count(), 10, "one for each text");
     }
 
     #[test]

@@ -91,6 +91,8 @@ pub struct Case {
     pub starvation: Starvation,
     /// Resources that could not be removed.
     pub leftovers: Vec<String>,
+    /// What was wrong with the record that it was read from. Such a case does not pass.
+    pub record_damage: Option<String>,
     /// `None` until it has ended.
     pub duration: Option<Duration>,
     /// `None` until its end is published.
@@ -98,7 +100,7 @@ pub struct Case {
     first_failure: Option<String>,
     /// Whether it was recorded by a version that does not distinguish missing evidence from evidence that is not collected.
     is_old_record: bool,
-    evidence: EvidenceLog,
+    pub(super) evidence: EvidenceLog,
 }
 
 /// The part of [`Event::CaseFinished`] that does not follow from the tasks.
@@ -215,7 +217,7 @@ impl Case {
         } else if has_unfinished_task {
             // the case still runs, or its record breaks off; there is no separate status for that
             CaseStatus::Stopped
-        } else if self.is_inconclusive() {
+        } else if self.is_inconclusive() || self.record_damage.is_some() {
             CaseStatus::Inconclusive
         } else if has_leftovers {
             CaseStatus::PassedWithLeftovers
@@ -312,8 +314,6 @@ impl Case {
     }
 
     pub(super) fn apply(&mut self, entry: &EventRecord) {
-        self.evidence.record(entry);
-
         match &entry.event {
             Event::TaskStarted { index, name } => {
                 self.get_or_insert_task(*index, name).start(entry.time);

@@ -1,12 +1,13 @@
 //! The results of joinder's own clients over time: acknowledged writes, and all calls to registers.
 //!
 //! Three voters' writers make 108,000 calls in an hour at the default rate, which fits. Beyond [`MAX_WRITES`] writes, only those next to
-//! gaps are kept of the older half. All acknowledged unique keys are kept, which takes about 4 MB an hour.
+//! gaps are kept of the older half. All acknowledged unique keys are kept, which takes about 1 MB an hour.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use super::bounded_queue::push_bounded;
+use super::packed_rows::{PackedRows, pack_time, unpack_time};
 use super::read_checker::ReadChecker;
 use crate::event::write_ids::{self, UniqueKey};
 use crate::event::{CallKind, CallOutcome, ClientCall};
@@ -41,6 +42,31 @@ pub struct AcknowledgedWrite {
     pub ended: Stamp,
     /// Number of the event.
     pub seq: u64,
+}
+
+/// The acknowledged writes to the unique keys of one client.
+#[derive(Clone, Debug, Default)]
+pub struct UniqueWrites(PackedRows<4>);
+
+impl UniqueWrites {
+    pub fn count(&self) -> usize {
+        self.0.len()
+    }
+
+    pub fn iter(&self) -> impl Iterator<Item = AcknowledgedWrite> {
+        self.0
+            .iter()
+            .map(|[seq, number, mono, wall_offset]| AcknowledgedWrite {
+                number,
+                ended: unpack_time(mono, wall_offset),
+                seq,
+            })
+    }
+
+    fn push(&mut self, write: AcknowledgedWrite) {
+        let [mono, wall_offset] = pack_time(write.ended);
+        self.0.push([write.seq, write.number, mono, wall_offset]);
+    }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -166,13 +192,15 @@ pub struct ClientHistory {
     /// `None` while `etcd_writes` is complete.
     pub thinned_out: Option<ThinnedWrites>,
     /// Acknowledged writes to unique keys, by key prefix.
-    pub unique_writes: BTreeMap<String, Vec<AcknowledgedWrite>>,
+    pub unique_writes: BTreeMap<String, UniqueWrites>,
     /// By key.
     pub registers: BTreeMap<String, RegisterHistory>,
     pub reads: ReadChecker,
     /// Whether it is from an old record, whose clients neither list nor watch.
     pub lacks_watchers: bool,
     pub failed_calls: VecDeque<FailedCall>,
+    /// Whether `unique_writes` and `registers` stay empty, because nothing is judged.
+    pub(super) ignores_values: bool,
     highest_writes: BTreeMap<Writer, HighestWrite>,
     /// When writes were last discarded on purpose.
     registers_restarted: Option<Stamp>,
@@ -190,13 +218,16 @@ impl ClientHistory {
         if let CallOutcome::Failed { reason } | CallOutcome::Unknown { reason } = &call.outcome {
             self.record_failure(call, reason);
         }
+        self.reads.record_call(seq, call);
+        if self.ignores_values {
+            return;
+        }
 
         if let Some(key) = UniqueKey::parse(&call.key) {
             self.record_unique_key_call(seq, key, call);
         } else {
             self.record_register_call(seq, call);
         }
-        self.reads.record_call(seq, call);
     }
 
     /// Whether `failed_calls` has dropped calls that ended after `time`.
@@ -501,7 +532,9 @@ mod tests {
             8 + write_ids::MAX_CALLS_IN_FLIGHT
         );
         assert_eq!(
-            history.unique_writes["own/cp-1/"],
+            history.unique_writes["own/cp-1/"]
+                .iter()
+                .collect::<Vec<_>>(),
             [AcknowledgedWrite {
                 number: 7,
                 ended: at_millis(105),
@@ -526,7 +559,7 @@ mod tests {
             "{}",
             history.etcd_writes.len()
         );
-        assert_eq!(history.unique_writes["own/cp-1/"].len(), 560_000);
+        assert_eq!(history.unique_writes["own/cp-1/"].count(), 560_000);
         for register in history.registers.values() {
             assert!(register.calls.len() <= MAX_REGISTER_CALLS);
             assert!(register.dropped_until.is_some());

@@ -7,9 +7,27 @@ use crate::event::{
 };
 use joinder_system::clock::Stamp;
 
-/// One line that says what an event shows, to be printed below a verdict that cites it. `None` for events that verdicts never cite.
-pub(super) fn describe(event: &Event) -> Option<String> {
-    match event {
+/// A description without the value that a client has written or read, so that all such calls share it.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub(super) enum Wording {
+    Plain(String),
+    AroundValue { before: String, after: String },
+}
+
+impl Wording {
+    pub(super) fn with_value(&self, value: u64) -> String {
+        match self {
+            Self::Plain(text) => text.clone(),
+            Self::AroundValue { before, after } => format!("{before} {value} {after}"),
+        }
+    }
+}
+
+/// One line that says what an event shows, to be printed below a verdict that cites it, and the value for its wording. `None` for
+/// events that verdicts never cite.
+pub(super) fn describe(event: &Event) -> Option<(Wording, u64)> {
+    let text = match event {
+        Event::ClientCallFinished { call } => return Some(describe_call(call)),
         Event::EtcdSampled { node, sample } => Some(format!("{node} {}", describe_sample(sample))),
         Event::MemberMilestone {
             id,
@@ -33,7 +51,6 @@ pub(super) fn describe(event: &Event) -> Option<String> {
             Some(format!("kubeadm on {node} called {}", call.method))
         }
         Event::Noticed { node, notice, .. } => describe_notice(node, notice),
-        Event::ClientCallFinished { call } => Some(describe_call(call)),
         Event::Listed { list } => Some(format!("the API server of {} was listed", list.node)),
         Event::MarkerWritten { write } => Some(match write.action {
             MarkerAction::Created { .. } => format!("marker {} was created", write.number),
@@ -46,7 +63,8 @@ pub(super) fn describe(event: &Event) -> Option<String> {
         Event::Inspected { node, .. } => Some(format!("{node} was inspected")),
         Event::Probed { invariant, .. } => Some(format!("the last attempt of {invariant} ended")),
         _ => None,
-    }
+    };
+    Some((Wording::Plain(text?), 0))
 }
 
 /// When the thing that an event reports was observed. For an event without such a time, this is when it was published.
@@ -107,30 +125,27 @@ fn describe_notice(node: &str, notice: &Notice) -> Option<String> {
 }
 
 /// One line for a finished call of one of joinder's own clients.
-fn describe_call(call: &ClientCall) -> String {
-    let client = &call.client;
-    match &call.outcome {
-        CallOutcome::Ok => describe_successful_call(call),
-        CallOutcome::Failed { reason } => format!("{client}: failed: {reason}"),
-        CallOutcome::Unknown { reason } => format!("{client}: outcome unknown: {reason}"),
-    }
-}
-
-fn describe_successful_call(call: &ClientCall) -> String {
+fn describe_call(call: &ClientCall) -> (Wording, u64) {
     let ClientCall { client, key, .. } = call;
-    let value = match call.value {
-        Some(value) => value.to_string(),
-        None => "nothing".to_owned(),
-    };
-
-    match call.kind {
+    let text = match (&call.outcome, call.kind) {
+        (CallOutcome::Failed { reason }, _) => format!("{client}: failed: {reason}"),
+        (CallOutcome::Unknown { reason }, _) => format!("{client}: outcome unknown: {reason}"),
         // Most writes go to a new key each. They all get the same text, which is then stored only once.
-        CallKind::Write if UniqueKey::parse(key).is_some() => {
+        (CallOutcome::Ok, CallKind::Write) if UniqueKey::parse(key).is_some() => {
             format!("{client}: a write is acknowledged")
         }
-        CallKind::Write => format!("{client} has written {value} into {key}"),
-        CallKind::Read => format!("{client} has read {value} from {key}"),
-    }
+        (CallOutcome::Ok, kind) => {
+            let (before, after) = match kind {
+                CallKind::Write => (format!("{client} has written"), format!("into {key}")),
+                CallKind::Read => (format!("{client} has read"), format!("from {key}")),
+            };
+            match call.value {
+                Some(value) => return (Wording::AroundValue { before, after }, value),
+                None => format!("{before} nothing {after}"),
+            }
+        }
+    };
+    (Wording::Plain(text), 0)
 }
 
 /// What a member has answered, followed by the alarms and errors in its status. The text continues a sentence that begins with the node.

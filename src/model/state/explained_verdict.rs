@@ -1,9 +1,10 @@
 //! Verdicts together with descriptions of the events that they refer to.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::HashMap;
 use std::sync::Arc;
 
-use super::describe_event::{describe, observation_time};
+use super::describe_event::{Wording, describe, observation_time};
+use super::packed_rows::{PackedRows, pack_time, unpack_time};
 use crate::event::{CheckId, Event, EventRecord, ExpectationKey, Judgement, Verdict};
 use joinder_system::clock::Stamp;
 
@@ -92,9 +93,10 @@ impl EvidenceLine {
 /// Descriptions of the events that verdicts may refer to.
 #[derive(Clone, Debug, Default)]
 pub(super) struct EvidenceLog {
-    descriptions_by_seq: BTreeMap<u64, (Stamp, Arc<str>)>,
-    /// Member lists repeat, so each text is stored once.
-    texts: BTreeSet<Arc<str>>,
+    /// The number of an event, its time, the ID of its wording, and the value for that.
+    descriptions: PackedRows<5>,
+    /// Wordings repeat, so each is stored once.
+    ids_by_wording: HashMap<Wording, u64>,
     last_member_list_seq: Option<u64>,
 }
 
@@ -102,12 +104,14 @@ impl EvidenceLog {
     /// Keeps a description of the event, if a check may later cite it as evidence. Also remembers which event has the
     /// last member list.
     pub(super) fn record(&mut self, entry: &EventRecord) {
-        let Some(text) = describe(&entry.event) else {
+        let Some((wording, value)) = describe(&entry.event) else {
             return;
         };
-        let text = self.intern(&text);
-        self.descriptions_by_seq
-            .insert(entry.seq, (observation_time(entry), text));
+        let next_id = self.ids_by_wording.len() as u64;
+        let id = *self.ids_by_wording.entry(wording).or_insert(next_id);
+        let [mono, wall_offset] = pack_time(observation_time(entry));
+        self.descriptions
+            .push([entry.seq, mono, wall_offset, id, value]);
 
         if let Event::EtcdSampled { sample, .. } = &entry.event
             && sample.members.is_some()
@@ -158,18 +162,19 @@ impl EvidenceLog {
     fn line_for(&self, seq: u64) -> EvidenceLine {
         EvidenceLine {
             seq,
-            description: self.descriptions_by_seq.get(&seq).cloned(),
+            description: self.find_description(seq),
             is_last_seen_list: false,
         }
     }
 
-    fn intern(&mut self, text: &str) -> Arc<str> {
-        if let Some(shared) = self.texts.get(text) {
-            return Arc::clone(shared);
-        }
+    fn find_description(&self, seq: u64) -> Option<(Stamp, Arc<str>)> {
+        let rows = self.descriptions.iter_from_before(seq);
+        let [_, mono, wall_offset, id, value] = rows
+            .take_while(|row| row[0] <= seq)
+            .find(|row| row[0] == seq)?;
+        let (wording, _) = self.ids_by_wording.iter().find(|(_, own)| **own == id)?;
 
-        let shared: Arc<str> = Arc::from(text);
-        self.texts.insert(Arc::clone(&shared));
-        shared
+        let text = wording.with_value(value);
+        Some((unpack_time(mono, wall_offset), text.into()))
     }
 }

@@ -4,9 +4,9 @@ use std::net::Ipv4Addr;
 use std::time::Duration;
 
 use crate::event::{
-    CasePlan, CheckId, EVENT_FORMAT, EtcdSample, Event, EventRecord, INVARIANTS_TASK,
-    INVARIANTS_TASK_INDEX, Judgement, Member, MemberId, MemberMilestone, Operation, Outcome,
-    TaskPlan, Verdict,
+    CallKind, CallOutcome, CasePlan, CheckId, ClientCall, EVENT_FORMAT, EtcdMetrics, EtcdSample,
+    Event, EventRecord, INVARIANTS_TASK, INVARIANTS_TASK_INDEX, Judgement, Member, MemberId,
+    MemberMilestone, MemberStatus, Operation, Outcome, ResourceUsage, TaskPlan, Verdict,
 };
 use crate::state::RunState;
 use joinder_system::clock::Stamp;
@@ -85,6 +85,52 @@ pub(super) fn empty_sample(time: Stamp) -> EtcdSample {
         samples_taken: 1,
         samples_missed: 0,
     }
+}
+
+/// One of each kind of sample, and a call of a client. No text is empty.
+pub fn frequent_events() -> Vec<EventRecord> {
+    let (node, time) = (node_name(1), fixture_time(0));
+    let member = Member {
+        name: node.clone(),
+        peer_urls: vec!["https://10.0.0.1:2380".into()],
+        ..Member::default()
+    };
+    let status = MemberStatus {
+        version: "3.6.16".into(),
+        ..MemberStatus::default()
+    };
+    let call = ClientCall {
+        client: "reader".into(),
+        node: node.clone(),
+        kind: CallKind::Read,
+        key: "register/0".into(),
+        value: Some(7),
+        began: time,
+        ended: fixture_time(20),
+        outcome: CallOutcome::Ok,
+        revision: 9,
+    };
+
+    let mut run = RunFixture::new();
+    run.publish(Event::ClientCallFinished { call });
+    run.publish(Event::UsageSampled {
+        node: node.clone(),
+        component: "etcd".into(),
+        observed_at: time,
+        usage: ResourceUsage::default(),
+    });
+    run.publish(Event::MetricsSampled {
+        node: node.clone(),
+        observed_at: time,
+        metrics: EtcdMetrics::default(),
+    });
+    let sample = EtcdSample {
+        members: Some(vec![member]),
+        status: Some(status),
+        ..empty_sample(time)
+    };
+    run.publish(Event::EtcdSampled { node, sample });
+    run.entries.split_off(1)
 }
 
 /// A verdict on the check with this stored name. What it expected is filled in with a text that suits `members` or a promotion.

@@ -34,6 +34,7 @@ mod member_tracking;
 mod node_names;
 mod nodes;
 mod open_time_range;
+mod packed_rows;
 mod playbook_log;
 mod read_checker;
 mod run;
@@ -51,7 +52,9 @@ pub use api_server_history::{ListOutcome, ListPeriod};
 pub use case::{Case, CaseStatus, RecordedMistake};
 pub use case_history::{CaseHistory, ChangeKind, ClusterChange, CommandEnd, KubeadmCommand};
 pub use client_history::most_frequent_cause;
-pub use client_history::{ClientHistory, RegisterCall, RegisterHistory, WriteAttempt};
+pub use client_history::{
+    ClientHistory, RegisterCall, RegisterHistory, UniqueWrites, WriteAttempt,
+};
 pub use client_stats::{CallSummary, ClientStats, LongestWriteGap, RepeatedFailure};
 pub use cluster::{ClusterState, LeaderTerm, ObservedSince, UnwatchedMember};
 pub use coverage::{MAX_TIME_WITHOUT_WRITE, Silence};
@@ -72,7 +75,7 @@ pub use open_time_range::OpenTimeRange;
 pub use playbook_log::{FailedPlaybookTask, PlaybookLog};
 pub use read_checker::{Acknowledgement, StaleRead};
 pub use run::RunState;
-pub use run::{Note, RunEnd};
+pub use run::{Note, Purpose, RunEnd};
 pub use split::{Split, SplitKind};
 pub use starvation::{STARVATION_CHECK, Starvation};
 pub use task::{TaskRecord, TaskState};

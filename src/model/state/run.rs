@@ -34,9 +34,21 @@ pub struct Note {
     pub text: String,
 }
 
+/// Judging and reporting each need a large history that the other does not.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Purpose {
+    #[default]
+    Any,
+    /// The events that verdicts cite have no descriptions.
+    Judging,
+    /// What the clients have written and read is not kept.
+    Reporting,
+}
+
 /// The state of a run after the events so far.
 #[derive(Clone, Debug, Default)]
 pub struct RunState {
+    purpose: Purpose,
     pub began: Option<Stamp>,
     pub info: Option<RunInfo>,
     pub finished_cases: Vec<Case>,
@@ -59,6 +71,13 @@ pub struct RunState {
 }
 
 impl RunState {
+    pub fn only_for(purpose: Purpose) -> Self {
+        Self {
+            purpose,
+            ..Self::default()
+        }
+    }
+
     /// Updates the run, its current case and its cluster with the next event.
     ///
     /// Returns the events that can be derived from it, such as a member's promotion from a sample. A live run publishes them; a replay
@@ -71,6 +90,9 @@ impl RunState {
         self.just_ended_case_index = None;
 
         if let Some(case) = &mut self.current_case {
+            if self.purpose != Purpose::Judging {
+                case.evidence.record(entry);
+            }
             case.apply(entry);
         }
         self.apply_run_event(entry, run_began);
@@ -141,6 +163,12 @@ impl RunState {
         self.finished_cases.iter().chain(&self.current_case)
     }
 
+    pub fn last_case_mut(&mut self) -> Option<&mut Case> {
+        self.current_case
+            .as_mut()
+            .or(self.finished_cases.last_mut())
+    }
+
     /// How many cases ended with this result.
     pub fn count_cases(&self, result: CaseStatus) -> usize {
         self.finished_cases
@@ -161,10 +189,7 @@ impl RunState {
 
         self.time_origin = Some(time_origin);
         self.current_case = Case::from_start_event(entry, time_origin);
-        self.cluster = ClusterState {
-            time_origin: self.time_origin,
-            ..ClusterState::default()
-        };
+        self.cluster = self.empty_cluster();
         self.earlier_clusters.clear();
         self.is_cluster_removed = false;
 
@@ -173,6 +198,15 @@ impl RunState {
         if !is_first_case {
             self.notes.clear();
         }
+    }
+
+    fn empty_cluster(&self) -> ClusterState {
+        let mut cluster = ClusterState {
+            time_origin: self.time_origin,
+            ..ClusterState::default()
+        };
+        cluster.client_history.ignores_values = self.purpose == Purpose::Reporting;
+        cluster
     }
 
     /// Moves the current case, if there is one, to the finished cases.
@@ -204,12 +238,11 @@ impl RunState {
     /// old state is kept, since invariants are judged over all clusters of a case.
     fn begin_another_cluster(&mut self) {
         let next = ClusterState {
-            time_origin: self.time_origin,
             timeout_factor: self.cluster.timeout_factor,
             join_count: self.cluster.join_count,
             has_kubeadm: self.cluster.has_kubeadm,
             max_voters: self.cluster.max_voters,
-            ..ClusterState::default()
+            ..self.empty_cluster()
         };
 
         let previous = std::mem::replace(&mut self.cluster, next);
@@ -220,10 +253,9 @@ impl RunState {
     /// Each cluster of a job is judged by itself, so no total carries over.
     fn begin_another_watched_cluster(&mut self) {
         let next = ClusterState {
-            time_origin: self.time_origin,
             timeout_factor: self.cluster.timeout_factor,
             watched: Some(WatchedClusterState::after(&self.cluster)),
-            ..ClusterState::default()
+            ..self.empty_cluster()
         };
         let previous = std::mem::replace(&mut self.cluster, next);
         self.earlier_clusters.push(previous);

@@ -1,52 +1,31 @@
 //! A value over time.
 //!
-//! Every sample is kept, because a check may later ask for the exact amount between any two times. A sample takes 16 bytes,
-//! so ten hours of one sample per second take 576 kB.
+//! Every sample is kept, because a check may later ask for the exact amount between any two times.
 
-use std::time::Duration;
-
+use super::packed_rows::PackedRows;
 use joinder_system::clock::Stamp;
 use joinder_system::time_range::TimeRange;
-
-#[derive(Clone, Copy, Debug)]
-struct Sample {
-    /// [`Stamp::mono`]. The wall time would double the size of a sample.
-    mono: u64,
-    value: u64,
-}
-
-impl Sample {
-    /// Its time on the monotonic clock only, which places it on an axis but cannot be displayed.
-    fn time(self) -> Stamp {
-        Stamp {
-            mono: self.mono,
-            ..Stamp::default()
-        }
-    }
-}
 
 /// A level, or a counter that restarts at 0 with its owner.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Series {
-    /// Ordered by time.
-    samples: Vec<Sample>,
+    /// [`Stamp::mono`] and the value, ordered by time.
+    samples: PackedRows<2>,
 }
 
 impl Series {
     pub(super) fn push(&mut self, time: Stamp, value: u64) {
         // in a damaged record, times can be out of order
-        let earliest = self.samples.last().map_or(0, |last| last.mono);
-        let mono = time.mono.max(earliest);
-        self.samples.push(Sample { mono, value });
+        let earliest = self.samples.last().map_or(0, |[mono, _]| mono);
+        self.samples.push([time.mono.max(earliest), value]);
     }
 
     pub(super) fn has_sample_in(&self, range: TimeRange) -> bool {
-        !self.samples_in(range).is_empty()
+        self.values_in(range).next().is_some()
     }
 
     pub(super) fn max_in(&self, range: TimeRange) -> Option<u64> {
-        let samples = self.samples_in(range);
-        samples.iter().map(|sample| sample.value).max()
+        self.values_in(range).max()
     }
 
     /// How much a counter has grown in that time, across restarts, counted from the last sample before it; `None` if it was
@@ -58,48 +37,55 @@ impl Series {
 
         let mut previous = self.value_before(range.start).unwrap_or(0);
         let mut growth: u64 = 0;
-        for sample in self.samples_in(range) {
-            growth = growth.saturating_add(counter_increase(previous, sample.value));
-            previous = sample.value;
+        for value in self.values_in(range) {
+            growth = growth.saturating_add(counter_increase(previous, value));
+            previous = value;
         }
         Some(growth)
     }
 
     pub(super) fn value_before(&self, time: Stamp) -> Option<u64> {
-        let earlier = &self.samples[..self.count_before(time)];
-        earlier.last().map(|sample| sample.value)
+        let samples = self.samples.iter_from_before(time.mono);
+        let [_, value] = samples.take_while(|[mono, _]| *mono < time.mono).last()?;
+        Some(value)
     }
 
     pub(super) fn levels(&self) -> Vec<(Stamp, f64)> {
         self.samples
             .iter()
-            .map(|sample| (sample.time(), to_float(sample.value)))
+            .map(|[mono, value]| (monotonic_time(mono), to_float(value)))
             .collect()
     }
 
     /// Converts a counter, such as CPU time, into its rate. Returns, for each sample but the first, its time and by how much
     /// the counter has grown per second since the previous sample.
     pub(super) fn rates(&self) -> Vec<(Stamp, f64)> {
+        let samples: Vec<[u64; 2]> = self.samples.iter().collect();
         let mut rates = Vec::new();
-        for [previous, sample] in self.samples.array_windows() {
-            let seconds = Duration::from_nanos(sample.mono - previous.mono).as_secs_f64();
-            let growth = counter_increase(previous.value, sample.value);
+        for &[[previous_mono, previous], [mono, value]] in samples.array_windows() {
+            let seconds = to_float(mono - previous_mono) / 1e9;
+            let growth = counter_increase(previous, value);
             if seconds > 0.0 {
-                rates.push((sample.time(), to_float(growth) / seconds));
+                rates.push((monotonic_time(mono), to_float(growth) / seconds));
             }
         }
         rates
     }
 
-    fn count_before(&self, time: Stamp) -> usize {
+    fn values_in(&self, range: TimeRange) -> impl Iterator<Item = u64> {
         self.samples
-            .partition_point(|sample| sample.mono < time.mono)
+            .iter_from_before(range.start.mono)
+            .skip_while(move |[mono, _]| *mono < range.start.mono)
+            .take_while(move |[mono, _]| *mono <= range.end.mono)
+            .map(|[_, value]| value)
     }
+}
 
-    fn samples_in(&self, range: TimeRange) -> &[Sample] {
-        let from_start = &self.samples[self.count_before(range.start)..];
-        let count = from_start.partition_point(|sample| sample.mono <= range.end.mono);
-        &from_start[..count]
+/// It places a sample on an axis, but cannot be displayed.
+fn monotonic_time(mono: u64) -> Stamp {
+    Stamp {
+        mono,
+        ..Stamp::default()
     }
 }
 
@@ -129,6 +115,8 @@ fn to_float(value: u64) -> f64 {
 
 #[cfg(test)]
 mod tests {
+    use std::time::Duration;
+
     use super::*;
     use crate::state::fixture::{at_seconds, between_seconds};
 
@@ -184,7 +172,6 @@ mod tests {
         assert_eq!(long.max_in(between_seconds(78, 100)), Some(100));
         assert_eq!(long.value_before(at_seconds(100)), Some(99));
         assert_eq!(long.growth_in(between_seconds(101, 200)), Some(100));
-        assert_eq!(size_of_val(long.samples.as_slice()), 576_000);
     }
 
     #[test]

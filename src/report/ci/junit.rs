@@ -52,18 +52,18 @@ pub(crate) fn is_changed_by(event: &Event) -> bool {
     )
 }
 
-/// The file for a case as known at `now`. The `damage` of its record is a testcase with an `<error>`.
-pub(crate) fn render_case(case: &Case, now: Stamp, damage: Option<&str>) -> io::Result<Vec<u8>> {
+/// The file for a case as known at `now`. Damage to its record is a testcase with an `<error>`.
+pub(crate) fn render_case(case: &Case, now: Stamp) -> io::Result<Vec<u8>> {
     let mut suite = if is_kinder_case(case) {
         kinder_suite(case, now)
     } else {
         joinder_suite(case, now)
     };
-    if let Some(damage) = damage {
+    if let Some(damage) = &case.record_damage {
         suite.testcases.push(Testcase {
             name: "the record is complete".into(),
             duration: Duration::ZERO,
-            result: TestResult::Error(damage.to_owned()),
+            result: TestResult::Error(damage.clone()),
         });
     }
     suite.to_xml()
@@ -407,7 +407,7 @@ mod tests {
     fn xml_of(fixture: &RunFixture) -> String {
         let run = final_state(fixture);
         let case = run.cases().next().expect("a case");
-        String::from_utf8(render_case(case, fixture.now(), None).expect("written")).expect("UTF-8")
+        String::from_utf8(render_case(case, fixture.now()).expect("written")).expect("UTF-8")
     }
 
     fn is_legal_in_xml(c: char) -> bool {
@@ -507,8 +507,8 @@ mod tests {
             let Some(case) = run.cases().next() else {
                 continue;
             };
-            let xml = String::from_utf8(render_case(case, entry.time, None).expect("written"))
-                .expect("UTF-8");
+            let xml =
+                String::from_utf8(render_case(case, entry.time).expect("written")).expect("UTF-8");
 
             let mut results = parse_results(&xml);
             assert!(

@@ -18,20 +18,19 @@ pub(super) struct CaseOutcome {
 
 impl CaseOutcome {
     /// The badge and the sentence that sum up a case's result. The sentence also names the tasks that have
-    /// failed as expected, and counts the ignored expectations. No case passes if its record has `damage`.
-    pub(super) fn new(case: &Case, account: Option<&Account>, damage: Option<&str>) -> Self {
+    /// failed as expected, and counts the ignored expectations.
+    pub(super) fn new(case: &Case, account: Option<&Account>) -> Self {
         let badge = match case.status() {
             CaseStatus::Failed => Badge::new(StatusClass::Fail, "Failed"),
             CaseStatus::Stopped => Badge::new(StatusClass::Inconclusive, "Stopped"),
             CaseStatus::Inconclusive => Badge::new(StatusClass::Inconclusive, "Inconclusive"),
-            _ if damage.is_some() => Badge::new(StatusClass::Inconclusive, "Inconclusive"),
             CaseStatus::PassedWithLeftovers => {
                 Badge::new(StatusClass::Fail, "Passed, not cleaned up")
             }
             CaseStatus::Passed => Badge::new(StatusClass::Pass, "Passed"),
         };
 
-        let mut parts = Vec::from_iter(damage.map(str::to_owned));
+        let mut parts = Vec::from_iter(case.record_damage.clone());
         parts.extend(account.map(|account| format!("{}.", account.title())));
         if account.is_none() || case.status() == CaseStatus::Stopped {
             parts.push(describe_result(case));
@@ -104,6 +103,10 @@ fn describe_inconclusive(case: &Case) -> String {
         );
     }
 
+    if inconclusive_expectations == 0 {
+        return "Nothing that was recorded has failed.".into();
+    }
+
     let total = count_applicable_expectations(case);
     format!(
         "Nothing failed, but {inconclusive_expectations} of {total} expectations are inconclusive."
@@ -150,7 +153,6 @@ mod tests {
         CaseOutcome::new(
             &final_state(&fixture).finished_cases[0],
             crate::account::account_of(&final_state(&fixture).finished_cases[0]).as_ref(),
-            None,
         )
         .sentence
     }

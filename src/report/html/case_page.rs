@@ -47,12 +47,8 @@ const NO_CALLS: &str = "–";
 type Table = Vec<Vec<String>>;
 
 /// The page of a case that has ended or was interrupted.
-pub(crate) fn render_page(
-    run: &RunState,
-    case: &Case,
-    damage: Option<&str>,
-) -> io::Result<Vec<u8>> {
-    let view = PageView::new(run, case, damage);
+pub(crate) fn render_page(run: &RunState, case: &Case) -> io::Result<Vec<u8>> {
+    let view = PageView::new(run, case);
     render_template("page.html", &view)
 }
 
@@ -105,14 +101,14 @@ pub(super) struct PageView<'a> {
 
 impl<'a> PageView<'a> {
     /// Gathers all that the page of a case shows.
-    pub(super) fn new(run: &'a RunState, case: &'a Case, damage: Option<&str>) -> Self {
+    pub(super) fn new(run: &'a RunState, case: &'a Case) -> Self {
         let scale = Scale::for_case(run, case);
         let account = account_of(case);
         Self {
             // The header.
             title: &case.name,
             index_link: is_one_of_several_cases(case).then_some("../index.html"),
-            outcome: CaseOutcome::new(case, account.as_ref(), damage),
+            outcome: CaseOutcome::new(case, account.as_ref()),
             logs: list_log_links(case),
             overload: describe_overload(case).map(|lines| lines.join("; ")),
             summary: &case.summary,

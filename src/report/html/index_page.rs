@@ -32,7 +32,7 @@ struct CaseRow<'a> {
 }
 
 /// Renders the page that lists all cases of a run, the worst first.
-pub(crate) fn render_index(run: &RunState, damage: Option<&str>) -> io::Result<Vec<u8>> {
+pub(crate) fn render_index(run: &RunState) -> io::Result<Vec<u8>> {
     let mut cases: Vec<&Case> = run.cases().collect();
     cases.sort_by_key(|case| (case.status(), case.index));
 
@@ -44,10 +44,7 @@ pub(crate) fn render_index(run: &RunState, damage: Option<&str>) -> io::Result<V
     let view = IndexView {
         title: format!("run {run_id}"),
         sentence: format!("{} of {planned} cases ran; {end}.", cases.len()),
-        cases: cases
-            .into_iter()
-            .map(|case| CaseRow::new(case, damage))
-            .collect(),
+        cases: cases.into_iter().map(CaseRow::new).collect(),
     };
     render_template("index.html", &view)
 }
@@ -64,12 +61,12 @@ fn describe_run_end(run: &RunState) -> String {
 }
 
 impl<'a> CaseRow<'a> {
-    fn new(case: &'a Case, damage: Option<&str>) -> Self {
+    fn new(case: &'a Case) -> Self {
         Self {
             name: &case.name,
             // `./` makes any folder name a relative link
             link: format!("./{}/{CASE_PAGE_FILE}", case.folder),
-            outcome: CaseOutcome::new(case, account_of(case).as_ref(), damage),
+            outcome: CaseOutcome::new(case, account_of(case).as_ref()),
             passed: case.count_verdicts(Verdict::Pass),
             failed: case.count_verdicts(Verdict::Fail),
             inconclusive: case.count_verdicts(Verdict::Inconclusive),

@@ -108,14 +108,14 @@ fn an_hour_takes_a_few_megabytes_and_gives_a_small_page() {
     assert!(size < 24 << 20, "{size} characters");
 
     let case = run.cases().last().expect("a case");
-    let html = render_page(&run, case, None).expect("rendered");
+    let html = render_page(&run, case).expect("rendered");
     assert!(
         (50_000..1_500_000).contains(&html.len()),
         "{} bytes",
         html.len()
     );
 
-    let trace = render_trace(&run, case).expect("written");
+    let trace = render_trace(&run, case);
     assert!(
         (50_000..8_000_000).contains(&trace.len()),
         "{} bytes",
@@ -235,8 +235,8 @@ fn times_that_jump_give_a_page_and_a_trace_all_the_same() {
 
     let run = final_state(&fixture);
     let case = run.cases().last().expect("a case");
-    let html = render_page(&run, case, None).expect("rendered");
+    let html = render_page(&run, case).expect("rendered");
 
     assert!(html.len() < 5_000_000, "{} bytes", html.len());
-    trace::tests::assert_valid(&render_trace(&run, case).expect("written"));
+    trace::tests::assert_valid(&render_trace(&run, case));
 }

@@ -24,7 +24,7 @@ const CALL_DURATION: Duration = Duration::from_millis(20);
 fn page_of(fixture: &RunFixture) -> String {
     let run = final_state(fixture);
     let case = run.cases().last().expect("a case");
-    String::from_utf8(render_page(&run, case, None).expect("rendered")).expect("UTF-8")
+    String::from_utf8(render_page(&run, case).expect("rendered")).expect("UTF-8")
 }
 
 /// Text as the templates escape it.
@@ -197,7 +197,7 @@ fn the_data_of_pages() {
     ] {
         let run = final_state(&fixture);
         let case = run.cases().last().expect("a case");
-        let view = PageView::new(&run, case, None);
+        let view = PageView::new(&run, case);
 
         let mut data = serde_json::to_value(&view).expect("JSON");
         condense_timeline(&mut data["timeline"]);
@@ -245,7 +245,6 @@ fn the_sentence_of_a_broken_invariant_says_what_broke() {
     let sentence = CaseOutcome::new(
         run.cases().next().expect("a case"),
         crate::account::account_of(run.cases().next().expect("a case")).as_ref(),
-        None,
     )
     .sentence;
     assert!(
@@ -358,7 +357,7 @@ fn hostile_text_is_text_wherever_it_comes_from() {
 fn several_cases_have_a_list_the_worst_first() {
     let run = final_state(&RunFixture::matrix());
 
-    let html = String::from_utf8(render_index(&run, None).expect("rendered")).expect("UTF-8");
+    let html = String::from_utf8(render_index(&run).expect("rendered")).expect("UTF-8");
 
     assert_safe_page(&html);
     let positions = ["02-case", "03-case", "01-case"].map(|case| html.find(case).expect("listed"));

@@ -140,7 +140,7 @@ mod tests {
 
         let run = final_state(&fixture);
         let case = run.cases().next().expect("a case");
-        let xml = junit::render_case(case, fixture.now(), None).expect("written");
+        let xml = junit::render_case(case, fixture.now()).expect("written");
 
         insta::assert_snapshot!("kinders_junit", String::from_utf8(xml).expect("UTF-8"));
     }

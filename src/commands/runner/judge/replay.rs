@@ -11,7 +11,7 @@ use joinder_model::event::{
     CasePlan, CheckId, Event, EventRecord, INVARIANTS_TASK_INDEX, Judgement, Outcome, TaskPlan,
     Verdict,
 };
-use joinder_model::state::RunState;
+use joinder_model::state::{Purpose, RunState};
 use joinder_model::workflow::Problems;
 use joinder_model::workflow::expand::escape_templates;
 use joinder_tasks::invariant::{Invariant, Invariants};
@@ -27,7 +27,6 @@ mod intent_tests;
 mod record_fixture;
 
 /// A recorded run, as far as its events were read.
-#[derive(Default)]
 pub struct Replay {
     state: RunState,
     case: Option<ReplayedCase>,
@@ -41,6 +40,16 @@ struct ReplayedCase {
     /// The verdicts on the whole case: as recorded, and as the judge has published them before the end.
     recorded_verdicts: Vec<Judgement>,
     replayed_verdicts: Vec<Judgement>,
+}
+
+impl Default for Replay {
+    fn default() -> Self {
+        Self {
+            state: RunState::only_for(Purpose::Judging),
+            case: None,
+            compares_wording: false,
+        }
+    }
 }
 
 impl Replay {
