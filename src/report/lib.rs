@@ -46,4 +46,5 @@ pub use terminal::merged_output::Activities;
 pub use terminal::output_mode::{
     DisplayOptions, Verbosity, escape_ci_commands, escape_ci_commands_in_json, sanitize_for_output,
 };
+pub use terminal::printer::Printer;
 pub use terminal::watch_output::{WatchDisplay, wait_for_closed_stdout};

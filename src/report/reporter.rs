@@ -14,11 +14,12 @@ use super::terminal::live_frame::render_frame;
 use super::terminal::live_view::LiveView;
 use super::terminal::merged_output::{Activities, MergedOutput};
 use super::terminal::output_mode::{DisplayOptions, LogReader, OutputMode, View};
+use super::terminal::printer::Printer;
 use super::terminal::render_event::{render_event, render_notice};
 use super::terminal::slow_tasks::SlowTasks;
 use super::terminal::summary::render_summary;
 use joinder_model::event::EventRecord;
-use joinder_model::state::{Case, RunState};
+use joinder_model::state::{Case, Purpose, RunState};
 use joinder_model::text::style::paint_lines;
 use joinder_system::clock::Stamp;
 use joinder_system::env;
@@ -37,7 +38,9 @@ struct WriteFailure<'a>(&'a ArtifactsError);
 pub struct Reporter {
     artifacts: Option<ArtifactsWriter>,
     mode: OutputMode,
-    output: Output,
+    /// `None` if it only records.
+    printer: Option<Printer>,
+    live_view: Option<LiveView>,
     run: RunState,
     slow_tasks: SlowTasks,
     /// Only set if the cases run at the same time, so that their lines must be held back.
@@ -45,30 +48,21 @@ pub struct Reporter {
     abort: Abort,
 }
 
-enum Output {
-    Lines(Box<dyn Write + Send>),
-    Live(LiveView),
-}
-
-impl Output {
-    fn stderr_lines() -> Self {
-        Self::Lines(Box::new(io::stderr()))
-    }
-}
-
 impl Reporter {
     /// Shows events in the way that fits the terminal, and records them in `artifacts` if given.
     pub fn new(artifacts: Option<ArtifactsWriter>, options: DisplayOptions) -> Self {
         let mode = OutputMode::detect(options);
-        let output = match mode.view {
-            View::Live => Output::Live(LiveView::new()),
-            View::Plain | View::Verbose | View::Quiet => Output::stderr_lines(),
+        let live_view = (mode.view == View::Live).then(LiveView::new);
+        let printer = match &live_view {
+            Some(view) => Printer::for_live_view(view.clone()),
+            None => Printer::for_lines(io::stderr()),
         };
         Self {
             artifacts,
             mode,
-            output,
-            run: RunState::default(),
+            printer: Some(printer),
+            live_view,
+            run: RunState::only_for(Purpose::Reporting),
             slow_tasks: SlowTasks::default(),
             parallel_output: None,
             abort: Abort::default(),
@@ -84,8 +78,9 @@ impl Reporter {
                 use_colour: false,
                 reader: LogReader::Person,
             },
-            output: Output::Lines(Box::new(io::sink())),
-            run: RunState::default(),
+            printer: None,
+            live_view: None,
+            run: RunState::only_for(Purpose::Reporting),
             slow_tasks: SlowTasks::default(),
             parallel_output: None,
             abort: Abort::default(),
@@ -169,7 +164,7 @@ impl Reporter {
     }
 
     fn redraw_live_view(&self, now: Stamp) {
-        let Output::Live(view) = &self.output else {
+        let (Some(view), Some(printer)) = (&self.live_view, &self.printer) else {
             return;
         };
 
@@ -177,21 +172,25 @@ impl Reporter {
             Some(parallel_output) => parallel_output.render_frame(&self.run, now, view.size()),
             None => render_frame(&self.run, now, view.size()),
         };
-        view.draw(paint_lines(&frame, self.mode.use_colour));
+        printer.draw(paint_lines(&frame, self.mode.use_colour));
     }
 
     /// Ends the output of a run: removes the live view, completes the artifacts, and prints the
     /// summary. In GitHub Actions, the job's summary page is written too.
     fn finish(mut self) -> ArtifactsResult {
-        if let Output::Live(view) = &self.output {
-            view.close();
-            self.output = Output::stderr_lines();
-        }
-
         let artifacts = self
             .artifacts
             .as_mut()
             .map(|writer| writer.finish(&self.run));
+        let Some(printer) = self.printer.take() else {
+            return artifacts;
+        };
+
+        // The summary comes after the backlog, and is never left out.
+        printer.finish();
+        if let Some(view) = &self.live_view {
+            view.close();
+        }
         let summary = render_summary(
             &self.run,
             artifacts.as_ref(),
@@ -207,7 +206,7 @@ impl Reporter {
     }
 
     /// Appends the run's result to the summary page of the job in GitHub Actions.
-    fn write_github_summary(&mut self) {
+    fn write_github_summary(&self) {
         let Some(path) = env::var("GITHUB_STEP_SUMMARY") else {
             return;
         };
@@ -221,21 +220,14 @@ impl Reporter {
     }
 
     /// Prints text so that a CI system cannot take any of it for a command.
-    fn print_escaped(&mut self, text: &str) {
-        self.print(&self.mode.reader.escape_commands(text));
+    fn print_escaped(&self, text: &str) {
+        // A write error is ignored, because the artifacts contain everything.
+        let _ = io::stderr().write_all(self.mode.reader.escape_commands(text).as_bytes());
     }
 
-    fn print(&mut self, text: &str) {
-        if text.is_empty() {
-            return;
-        }
-
-        match &mut self.output {
-            Output::Live(view) => view.print_above(text),
-            Output::Lines(writer) => {
-                // A write error is ignored, because the artifacts contain everything.
-                let _ = writer.write_all(text.as_bytes());
-            }
+    fn print(&self, text: &str) {
+        if let Some(printer) = &self.printer {
+            printer.print(text);
         }
     }
 }

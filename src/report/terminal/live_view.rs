@@ -21,6 +21,7 @@ impl TerminalSize {
 }
 
 /// A terminal on standard error.
+#[derive(Clone)]
 pub(crate) struct LiveView {
     term: Term,
     progress: MultiProgress,

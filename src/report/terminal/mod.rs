@@ -7,6 +7,7 @@ pub(super) mod live_frame;
 pub(super) mod live_view;
 pub(super) mod merged_output;
 pub(super) mod output_mode;
+pub(super) mod printer;
 pub(super) mod render_event;
 pub(super) mod slow_tasks;
 pub(super) mod summary;

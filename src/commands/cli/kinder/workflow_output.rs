@@ -10,7 +10,7 @@ use crate::cli::stdout;
 use joinder_model::event::{Event, EventRecord, Outcome};
 use joinder_model::state::Bus;
 use joinder_model::text::make_printable;
-use joinder_report::KinderLines;
+use joinder_report::{KinderLines, Printer, sanitize_for_output};
 use joinder_tasks::plan::Plan;
 
 /// The output of `--dry-run`.
@@ -48,6 +48,7 @@ impl KinderConsole {
 async fn print_events(mut events: mpsc::UnboundedReceiver<EventRecord>) -> TaskCounts {
     // A terminal shows a live view of the progress instead.
     let is_terminal = std::io::stdout().is_terminal();
+    let printer = Printer::for_lines(std::io::stdout());
     let mut formatter = KinderLines::default();
     let mut counts = TaskCounts::default();
 
@@ -55,9 +56,10 @@ async fn print_events(mut events: mpsc::UnboundedReceiver<EventRecord>) -> TaskC
         counts.add(&event);
         let text = formatter.render_event(&event);
         if !is_terminal && !text.is_empty() {
-            let _ = stdout::print_text(&text);
+            printer.print(&sanitize_for_output(&text));
         }
     }
+    printer.finish();
     counts
 }
 
