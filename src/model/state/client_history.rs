@@ -199,8 +199,8 @@ pub struct ClientHistory {
     /// Whether it is from an old record, whose clients neither list nor watch.
     pub lacks_watchers: bool,
     pub failed_calls: VecDeque<FailedCall>,
-    /// Whether `unique_writes` and `registers` stay empty, because nothing is judged.
-    pub(super) ignores_values: bool,
+    /// Whether only `reads` and `failed_calls` are filled, because nothing is judged.
+    pub(super) keeps_only_problems: bool,
     highest_writes: BTreeMap<Writer, HighestWrite>,
     /// When writes were last discarded on purpose.
     registers_restarted: Option<Stamp>,
@@ -212,17 +212,17 @@ impl ClientHistory {
     /// Adds a finished call of one of joinder's clients, which was published as event `seq`. Its key is either unique, so that it is
     /// written only once, or a register, which is overwritten again and again.
     pub fn record_call(&mut self, seq: u64, call: &ClientCall) {
-        if call.kind == CallKind::Write {
-            self.record_write_attempt(seq, call);
-        }
         if let CallOutcome::Failed { reason } | CallOutcome::Unknown { reason } = &call.outcome {
             self.record_failure(call, reason);
         }
         self.reads.record_call(seq, call);
-        if self.ignores_values {
+        if self.keeps_only_problems {
             return;
         }
 
+        if call.kind == CallKind::Write {
+            self.record_write_attempt(seq, call);
+        }
         if let Some(key) = UniqueKey::parse(&call.key) {
             self.record_unique_key_call(seq, key, call);
         } else {
@@ -399,7 +399,7 @@ impl ClientHistory {
     /// writes can then only be found there if it is longer than the resolution, which is 250 ms at first.
     fn thin_out_older_writes(&mut self) {
         self.etcd_writes.sort_by_key(|write| write.ended);
-        let (older, newer) = self.etcd_writes.split_at(MAX_WRITES / 2);
+        let older = &self.etcd_writes[..MAX_WRITES / 2];
         let Some(last_of_older) = older.last() else {
             return;
         };
@@ -420,7 +420,7 @@ impl ClientHistory {
             until: last_of_older.ended,
             resolution: next_resolution,
         });
-        self.etcd_writes = [kept.as_slice(), newer].concat();
+        self.etcd_writes.splice(..MAX_WRITES / 2, kept);
     }
 
     fn current_resolution(&self) -> Duration {

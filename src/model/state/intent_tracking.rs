@@ -256,7 +256,8 @@ impl ClusterState {
 
     /// Without a client of the API, nothing would ever end what a task has declared about that.
     fn end_what_no_client_can_disprove(&mut self) {
-        if self.client_history.api_writes.is_empty() {
+        let mut clients = self.clients.values();
+        if !clients.any(|client| client.is_writer && client.is_through_api_server) {
             self.intents.recover(self.now, |intent| {
                 matches!(intent.source, IntentSource::Task { .. })
                     && is_about_api(intent, &self.members)

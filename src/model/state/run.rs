@@ -41,7 +41,7 @@ pub enum Purpose {
     Any,
     /// The events that verdicts cite have no descriptions.
     Judging,
-    /// What the clients have written and read is not kept.
+    /// Of the clients' calls, only what has gone wrong is kept.
     Reporting,
 }
 
@@ -205,7 +205,7 @@ impl RunState {
             time_origin: self.time_origin,
             ..ClusterState::default()
         };
-        cluster.client_history.ignores_values = self.purpose == Purpose::Reporting;
+        cluster.client_history.keeps_only_problems = self.purpose == Purpose::Reporting;
         cluster
     }
 
