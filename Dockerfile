@@ -21,5 +21,5 @@ ENTRYPOINT ["/joinder"]
 
 # For scripts/test. It is last, because without buildx Docker builds all stages before its target.
 FROM compiler AS tests
-RUN apt-get install --yes --no-install-recommends chromium
+RUN apt-get install --yes --no-install-recommends chromium npm
 RUN cargo clippy --version && cargo fmt --version || rustup component add clippy rustfmt

@@ -20,6 +20,8 @@ use joinder_model::state::{Case, RunState};
 
 /// For a case with up to this many tasks, the JUnit file is rewritten at every change.
 const MAX_TASKS_FOR_EVERY_WRITE: usize = 100;
+/// After more cases, the index is only rewritten at the end of the run.
+const MAX_CASES_FOR_EVERY_INDEX: usize = 20;
 
 /// Why a run's artifacts are incomplete.
 #[derive(Debug, Error)]
@@ -160,8 +162,14 @@ impl ArtifactsWriter {
         // If this run is merged into another one later, that one writes these files.
         if !self.will_be_merged {
             // The last case's page was written when it ended, but only now can it show the run's exit code.
-            let last_page = run.cases().last().map(|case| render_page_file(run, case));
-            for file in last_page.into_iter().chain(render_index_file(run)) {
+            let last_page = run
+                .cases()
+                .last()
+                .map(|case| render_page_file(&self.dir, run, case));
+            for file in last_page
+                .into_iter()
+                .chain(render_index_file(&self.dir, run))
+            {
                 self.write_file(file);
             }
         }
@@ -195,8 +203,14 @@ impl ArtifactsWriter {
     fn write_ended_case(&mut self, entry: &EventRecord, run: &RunState, case: &Case) {
         // A case that runs in parallel with others is later merged into the whole run, which then writes its files.
         if !self.will_be_merged {
-            for file in render_case_files(run, case, entry.time) {
+            for file in render_case_files(&self.dir, run, case, entry.time) {
                 self.write_file(file);
+            }
+            // The page links to the index, even if the run is killed.
+            if run.finished_cases.len() <= MAX_CASES_FOR_EVERY_INDEX
+                && let Some(index) = render_index_file(&self.dir, run)
+            {
+                self.write_file(index);
             }
         }
 

@@ -41,6 +41,12 @@ pub(super) fn avoid_foreign_file(mut path: PathBuf) -> PathBuf {
     path
 }
 
+/// The name that joinder's report of this kind has in `dir`.
+pub(super) fn report_name(dir: &Path, usual_name: &str) -> String {
+    let path = avoid_foreign_file(dir.join(usual_name));
+    path.file_name().unwrap_or_default().display().to_string()
+}
+
 /// The reports that joinder has written into `dir` itself.
 pub(super) fn list_reports(dir: &Path) -> Vec<PathBuf> {
     let mut reports = Vec::new();
@@ -90,23 +96,32 @@ impl ReportFile {
 }
 
 /// The files of a case that has just ended or was interrupted.
-pub(super) fn render_case_files(run: &RunState, case: &Case, now: Stamp) -> [ReportFile; 3] {
+pub(super) fn render_case_files(
+    run_dir: &Path,
+    run: &RunState,
+    case: &Case,
+    now: Stamp,
+) -> [ReportFile; 3] {
     [
         render_junit_file(case, now),
-        render_page_file(run, case),
+        render_page_file(run_dir, run, case),
         ReportFile::in_case_folder(case, trace::FILE_NAME, Ok(trace::render_trace(run, case))),
     ]
 }
 
-pub(super) fn render_page_file(run: &RunState, case: &Case) -> ReportFile {
-    ReportFile::in_case_folder(case, html::CASE_PAGE_FILE, html::render_page(run, case))
+pub(super) fn render_page_file(run_dir: &Path, run: &RunState, case: &Case) -> ReportFile {
+    ReportFile::in_case_folder(
+        case,
+        html::CASE_PAGE_FILE,
+        html::render_page(run_dir, run, case),
+    )
 }
 
 /// `None` for a run with only one case.
-pub(super) fn render_index_file(run: &RunState) -> Option<ReportFile> {
+pub(super) fn render_index_file(run_dir: &Path, run: &RunState) -> Option<ReportFile> {
     has_several_cases(run).then(|| ReportFile {
         path: html::INDEX_FILE.into(),
-        content: html::render_index(run),
+        content: html::render_index(run_dir, run),
     })
 }
 

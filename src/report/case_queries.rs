@@ -141,17 +141,16 @@ pub(super) fn explain_with_samples(verdict: &ExplainedVerdict) -> String {
     lines.join("\n")
 }
 
-/// How many of the run's cases have ended with each result, such as `1 failed, 2 passed`.
-pub(super) fn describe_case_counts(run: &RunState) -> String {
+/// How many of these cases have each result, such as `1 failed, 2 passed`.
+pub(super) fn describe_case_counts<'a>(cases: impl IntoIterator<Item = &'a Case>) -> String {
+    let statuses: Vec<CaseStatus> = cases.into_iter().map(Case::status).collect();
+    let count = |status| statuses.iter().filter(|own| **own == status).count();
     let counts = join_counts(&[
-        (run.count_cases(CaseStatus::Failed), "failed"),
-        (run.count_cases(CaseStatus::Stopped), "stopped"),
-        (run.count_cases(CaseStatus::Inconclusive), "inconclusive"),
-        (
-            run.count_cases(CaseStatus::PassedWithLeftovers),
-            "not cleaned up",
-        ),
-        (run.count_cases(CaseStatus::Passed), "passed"),
+        (count(CaseStatus::Failed), "failed"),
+        (count(CaseStatus::Stopped), "stopped"),
+        (count(CaseStatus::Inconclusive), "inconclusive"),
+        (count(CaseStatus::PassedWithLeftovers), "not cleaned up"),
+        (count(CaseStatus::Passed), "passed"),
     ]);
     if counts.is_empty() {
         "none ended".into()

@@ -20,6 +20,7 @@ mod overload;
 mod periods;
 mod rebuild;
 mod reporter;
+mod resolution;
 mod results_json;
 mod task_logs;
 mod task_names;

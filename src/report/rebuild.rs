@@ -56,7 +56,7 @@ pub fn rebuild_report_with(
     let end_event = EndEvent::present_if_some(run.finished);
     let warnings = reader.warnings().messages(end_event);
     write_last_case(dir, &mut run, &warnings)?;
-    write_files(dir, render_index_file(&run))?;
+    write_files(dir, render_index_file(dir, &run))?;
 
     let first_page = if has_several_cases(&run) {
         html::INDEX_FILE
@@ -79,7 +79,7 @@ fn write_last_case(dir: &Path, run: &mut RunState, warnings: &[String]) -> Resul
         case.record_damage = describe_damage(warnings);
     }
     match run.cases().last() {
-        Some(case) => write_files(dir, render_case_files(run, case, run.cluster.now)),
+        Some(case) => write_files(dir, render_case_files(dir, run, case, run.cluster.now)),
         None => Ok(()),
     }
 }
@@ -330,5 +330,27 @@ mod tests {
 
         let index = fs::read_to_string(report.page).expect("a page");
         assert!(index.contains("1 event is missing"), "{index}");
+        assert!(!index.contains("badge pass"), "{index}");
+    }
+
+    #[test]
+    fn the_terminal_and_the_index_agree_on_a_matrix_that_was_killed() {
+        let lines = json_lines(&RunFixture::matrix().entries);
+        let last_task = (lines.iter()).rposition(|line| line.contains("task-started"));
+        let dir = run_folder(&lines[..=last_task.expect("a task")].join("\n"));
+
+        let report = rebuild_report(dir.path()).expect("made");
+
+        let index = fs::read_to_string(report.page).expect("a page");
+        for text in [&index, &report.summary] {
+            assert!(text.contains("1 failed, 1 stopped, 1 passed"), "{text}");
+        }
+        assert_eq!(index.matches("The record is damaged").count(), 1);
+        assert!(
+            report
+                .summary
+                .trim_end()
+                .ends_with("the run does, during init")
+        );
     }
 }

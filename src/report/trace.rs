@@ -8,6 +8,7 @@ use super::periods::{
     MilestonePeriod, join_spans, kubeadm_phases, leader_node, leader_terms, milestone_periods,
     span_range,
 };
+use super::resolution::Resolution;
 use joinder_model::event::{CallKind, Judgement, MemberId, MemberMilestone, Operation};
 use joinder_model::state::{
     CallSummary, Case, ClusterState, KubeadmRun, LeaderTerm, Measure, MemberHistory, NodeState,
@@ -18,7 +19,7 @@ use joinder_system::clock::Stamp;
 use joinder_system::time_range::TimeRange;
 
 /// Keeps the trace of a long run small.
-const MAX_POINTS_PER_COUNTER: usize = 500;
+const INTERVALS_PER_COUNTER: u32 = 250;
 pub(super) const FILE_NAME: &str = "trace.json";
 
 const CLUSTER_PID: usize = 1;
@@ -62,6 +63,7 @@ pub(super) fn render_trace(run: &RunState, case: &Case) -> Vec<u8> {
         case,
         cluster,
         origin: run.time_origin.unwrap_or(case.began),
+        resolution: Resolution::for_case(case, cluster.now),
         json: format!(r#"{{"displayTimeUnit":"ms","otherData":{about},"traceEvents":["#).into(),
     };
 
@@ -133,6 +135,7 @@ struct TraceBuilder<'a> {
     case: &'a Case,
     cluster: &'a ClusterState,
     origin: Stamp,
+    resolution: Resolution,
     /// The document so far. A long run has too many events for a tree of values.
     json: Vec<u8>,
 }
@@ -327,7 +330,8 @@ impl TraceBuilder<'_> {
     fn add_counters(&mut self, pid: usize, node: &str) {
         for series in self.cluster.measurements.over_time(node) {
             let name = format!("{} {}", series.component, name_with_unit(series.measure));
-            for (time, value) in series.points(MAX_POINTS_PER_COUNTER) {
+            let points = series.points();
+            for (time, value) in self.resolution.thin_out(&points, INTERVALS_PER_COUNTER) {
                 self.add_event(&TraceEvent {
                     time: Some(self.microseconds(time)),
                     ..TraceEvent::in_group(COUNTER_EVENT, pid, &name, &json!({"value": value}))

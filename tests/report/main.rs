@@ -1,8 +1,6 @@
-//! Reports that are made from recorded events: their verdicts, and the HTML page.
+//! Reports that are made from recorded events: their verdicts and accounts. `tests/page` has the tests in a browser.
 
 mod accounts;
 #[path = "../common/files.rs"]
 mod files;
-mod measurements;
-mod page;
 mod recorded_runs;

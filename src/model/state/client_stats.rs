@@ -30,20 +30,25 @@ pub struct ClientStats {
     pub first_calls: Vec<CallSummary>,
     /// Calls that failed or whose result is unknown.
     pub failures: Vec<RepeatedFailure>,
-    /// Gaps, each from the end of a successful call to the end of the next one.
-    pub gaps: Vec<TimeRange>,
+    pub gaps: Vec<ClientGap>,
     pub call_count: u64,
     pub failed_count: u64,
     /// Number of calls whose result is unknown.
     pub unknown_count: u64,
-    /// The longest time without a successful call that has ended.
-    longest_gap_ns: u64,
+    /// Measured as that of all writers together, so that the only writer of a server has the same figure.
+    pub longest_gap: LongestWriteGap,
     pub is_writer: bool,
     pub is_through_api_server: bool,
     first_call_began: Option<Stamp>,
-    /// When its last successful call ended.
-    pub last_success: Option<Stamp>,
-    pub last_call_ended: Option<Stamp>,
+}
+
+/// An unusually long time between two successful calls.
+#[derive(Clone, Copy, Debug)]
+pub struct ClientGap {
+    /// From the end of the one to the end of the other.
+    pub range: TimeRange,
+    /// The part of it in which the client has tried; `None` if it has only paused.
+    pub attempts: Option<TimeRange>,
 }
 
 #[derive(Clone, Debug)]
@@ -92,28 +97,20 @@ impl From<&ClientCall> for CallSummary {
 }
 
 impl ClientStats {
-    /// The longest time without a successful call, which may be the time since the last one.
-    pub fn longest_gap(&self) -> Duration {
-        let longest_ended = Duration::from_nanos(self.longest_gap_ns);
-        match (
-            self.last_success.or(self.first_call_began),
-            self.last_call_ended,
-        ) {
-            (Some(start), Some(end)) => longest_ended.max(end.since(start)),
-            _ => longest_ended,
-        }
-    }
-
     /// Counts a finished call of this client. Only the first [`MAX_CALLS`] calls are also kept one by one.
     pub(super) fn record_call(&mut self, call: &ClientCall) {
         self.call_count += 1;
         self.first_call_began.get_or_insert(call.began);
-        self.last_call_ended = self.last_call_ended.max(Some(call.ended));
         self.is_through_api_server = call.is_through_api_server();
         self.is_writer |= call.kind == CallKind::Write;
 
+        let last_success = self.longest_gap.last_acknowledgement();
+        if let Some(attempts) = self.longest_gap.record_write(call) {
+            self.record_gap(last_success, attempts, call);
+        }
+
         match call.outcome {
-            CallOutcome::Ok => self.record_success(call),
+            CallOutcome::Ok => {}
             CallOutcome::Failed { .. } => {
                 self.failed_count += 1;
                 self.record_failure(call.into());
@@ -129,16 +126,12 @@ impl ClientStats {
         }
     }
 
-    /// Measures the gap that this successful call ends: the time since the client's previous success. The gap is listed if it is
-    /// clearly longer than the normal pause between two calls.
-    fn record_success(&mut self, call: &ClientCall) {
-        let gap_start = self.last_success.unwrap_or(call.began);
-        let gap = call.ended.since(gap_start);
-        self.longest_gap_ns = self.longest_gap_ns.max(to_nanos(gap));
-        self.last_success = Some(call.ended);
-
-        if gap >= self.gap_threshold(call.began) && self.gaps.len() < MAX_GAPS {
-            self.gaps.push(TimeRange::new(gap_start, call.ended));
+    /// Lists the time before a successful `call` if it is clearly longer than the normal pause between two calls.
+    fn record_gap(&mut self, last_success: Option<Stamp>, attempts: TimeRange, call: &ClientCall) {
+        let range = TimeRange::new(last_success.unwrap_or(attempts.start), call.ended);
+        if range.duration() >= self.gap_threshold(call.began) && self.gaps.len() < MAX_GAPS {
+            let attempts = (attempts.duration() >= MIN_GAP).then_some(attempts);
+            self.gaps.push(ClientGap { range, attempts });
         }
     }
 
@@ -240,14 +233,19 @@ impl LongestWriteGap {
 
     /// The gap that no acknowledged write has ended yet, up to the last failed write; `None` if it is too short to count.
     pub fn ongoing(&self) -> Option<TimeRange> {
+        self.unanswered_attempts()
+            .filter(|gap| gap.duration() >= MIN_ONGOING_GAP)
+    }
+
+    /// The same, however short it is.
+    pub fn unanswered_attempts(&self) -> Option<TimeRange> {
         let start = self.gap_start(self.first_attempt?);
-        let gap = TimeRange::new(start, self.last_failure?);
-        (gap.duration() >= MIN_ONGOING_GAP).then_some(gap)
+        Some(TimeRange::new(start, self.last_failure?))
     }
 
     /// Updates the current gap, the time without an acknowledged write, with a finished write. An acknowledged write
-    /// ends the gap, and any other write extends it.
-    pub fn record_write(&mut self, call: &ClientCall) {
+    /// ends the gap, which is then returned, and any other write extends it.
+    pub fn record_write(&mut self, call: &ClientCall) -> Option<TimeRange> {
         // results can arrive out of order, so this write may be the earliest of the gap
         let first_attempt = match self.first_attempt {
             Some(known_attempt) => known_attempt.min(call.began),
@@ -257,9 +255,11 @@ impl LongestWriteGap {
         if call.outcome == CallOutcome::Ok {
             let gap = TimeRange::new(self.gap_start(first_attempt), call.ended);
             self.end_gap(gap);
+            Some(gap)
         } else {
             self.first_attempt = Some(first_attempt);
             self.last_failure = self.last_failure.max(Some(call.ended));
+            None
         }
     }
 

@@ -71,7 +71,7 @@ pub fn describe_slot_wait(
     let mut parts = Vec::new();
     for learner in &learners {
         let duration = human_duration(learner.duration);
-        parts.push(format!("{} held it for {duration}", learner.name));
+        parts.push(format!("{duration} while {} held it", learner.name));
     }
     if free_time >= MIN_FREE_TIME || parts.is_empty() {
         let reason = if is_after_promotions {
@@ -180,7 +180,7 @@ mod tests {
         assert_eq!(
             lines,
             [
-                "cp-3 waited 8.0s for the learner slot: cp-2 held it for 2.0s, cp-4 held it for 1.0s, 5.0s without a learner: etcd's 5 s wait after a promotion, and kubeadm's retry"
+                "cp-3 waited 8.0s for the learner slot: 2.0s while cp-2 held it, 1.0s while cp-4 held it, 5.0s without a learner: etcd's 5 s wait after a promotion, and kubeadm's retry"
             ]
         );
     }
@@ -213,6 +213,6 @@ mod tests {
             duration: Duration::from_secs(2),
         };
         let lines = describe_waits(&members, "cp-3", &[wait]);
-        assert!(lines[0].ends_with("ab held it for 2.0s"), "{lines:?}");
+        assert!(lines[0].ends_with("2.0s while ab held it"), "{lines:?}");
     }
 }

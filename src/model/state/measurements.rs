@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::Starvation;
-use super::time_series::{Series, downsample};
+use super::time_series::Series;
 use crate::event::{EtcdMetrics, EtcdSample, ResourceUsage};
 use joinder_system::clock::{Stamp, human_duration};
 use joinder_system::time_range::TimeRange;
@@ -118,15 +118,13 @@ pub struct MeasuredSeries<'a> {
 }
 
 impl MeasuredSeries<'_> {
-    /// At most `max_points` values to draw, spread evenly and with all peaks; for a counter, its growth per second. The
-    /// times are only valid on the monotonic clock.
-    pub fn points(&self, max_points: usize) -> Vec<(Stamp, f64)> {
-        let all_points = if self.measure.is_counter() {
+    /// The values to draw; for a counter, its growth per second. The times are only valid on the monotonic clock.
+    pub fn points(&self) -> Vec<(Stamp, f64)> {
+        if self.measure.is_counter() {
             self.series.rates()
         } else {
             self.series.levels()
-        };
-        downsample(&all_points, max_points)
+        }
     }
 }
 

@@ -135,14 +135,15 @@ impl ClusterState {
 
     /// Whether some members have answered their last sample, and none of these knows a leader.
     fn are_answering_members_leaderless(&self) -> bool {
-        let answers: Vec<&MemberStatus> = self
-            .nodes
+        let is_leader_known = self.last_answers().any(MemberStatus::knows_leader);
+        self.last_answers().next().is_some() && !is_leader_known
+    }
+
+    /// The status of each member that has answered its last sample.
+    fn last_answers(&self) -> impl Iterator<Item = &MemberStatus> {
+        self.nodes
             .values()
-            .filter_map(|node| node.last_sample.as_ref())
-            .filter_map(|sample| sample.status.as_ref())
-            .collect();
-        let is_leader_known = answers.iter().any(|status| status.knows_leader());
-        !answers.is_empty() && !is_leader_known
+            .filter_map(|node| node.last_sample.as_ref()?.status.as_ref())
     }
 
     fn apply_status(&mut self, node: &str, status: &MemberStatus, observation: Observation) {
@@ -153,11 +154,15 @@ impl ClusterState {
     }
 
     /// Adds an entry to `terms`, the history of leaders, if this status shows a new leader or a new Raft term. A status
-    /// from an older term is ignored.
+    /// from an older term is ignored, unless it is that of the only leader left: a cluster that replaces another counts from the start.
     fn detect_new_term(&mut self, status: &MemberStatus, time: Stamp) {
         let is_new = match self.terms.last() {
             Some(current) if status.term == current.term => status.leader != current.leader,
-            Some(current) => status.term > current.term,
+            Some(current) if status.term > current.term => true,
+            Some(current) => {
+                status.leader == Some(status.id)
+                    && self.last_answers().all(|answer| answer.term < current.term)
+            }
             None => true,
         };
         if is_new && status.knows_leader() {

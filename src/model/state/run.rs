@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::{Case, CaseStatus, ClusterState, WatchedClusterState};
+use super::{Case, ClusterState, WatchedClusterState};
 use crate::event::{Event, EventRecord, WatchNotice};
 use joinder_system::clock::Stamp;
 
@@ -167,14 +167,6 @@ impl RunState {
         self.current_case
             .as_mut()
             .or(self.finished_cases.last_mut())
-    }
-
-    /// How many cases ended with this result.
-    pub fn count_cases(&self, result: CaseStatus) -> usize {
-        self.finished_cases
-            .iter()
-            .filter(|case| case.status() == result)
-            .count()
     }
 
     /// The clusters of the case, in order.

@@ -94,20 +94,6 @@ fn counter_increase(previous: u64, next: u64) -> u64 {
     next.checked_sub(previous).unwrap_or(next)
 }
 
-/// Reduces a line to at most `max_points` points, evenly over its length. Neighbouring points are merged into their highest
-/// value, so that no peak is lost.
-pub(super) fn downsample(points: &[(Stamp, f64)], max_points: usize) -> Vec<(Stamp, f64)> {
-    let chunk_size = points.len().div_ceil(max_points).max(1);
-
-    let mut merged = Vec::new();
-    for neighbours in points.chunks(chunk_size) {
-        let (time, _) = neighbours[0];
-        let values = neighbours.iter().map(|(_, value)| *value);
-        merged.push((time, values.fold(f64::MIN, f64::max)));
-    }
-    merged
-}
-
 #[expect(clippy::cast_precision_loss, reason = "only used for drawing")]
 fn to_float(value: u64) -> f64 {
     value as f64
@@ -115,8 +101,6 @@ fn to_float(value: u64) -> f64 {
 
 #[cfg(test)]
 mod tests {
-    use std::time::Duration;
-
     use super::*;
     use crate::state::fixture::{at_seconds, between_seconds};
 
@@ -172,17 +156,6 @@ mod tests {
         assert_eq!(long.max_in(between_seconds(78, 100)), Some(100));
         assert_eq!(long.value_before(at_seconds(100)), Some(99));
         assert_eq!(long.growth_in(between_seconds(101, 200)), Some(100));
-    }
-
-    #[test]
-    fn a_downsampled_line_is_even_and_keeps_its_peak() {
-        let line = downsample(&ten_hours_with_a_peak().levels(), 300);
-
-        assert_eq!(line.len(), 300);
-        assert_eq!(line[0], (at_seconds(0), 1e6));
-        for [(time, _), (next_time, _)] in line.array_windows() {
-            assert_eq!(next_time.since(*time), Duration::from_mins(2));
-        }
     }
 
     #[test]

@@ -188,7 +188,7 @@ pub(crate) fn render_step_summary(run: &RunState) -> String {
         return "### joinder: ended before its first case\n".to_owned();
     }
 
-    let counts = escape_markdown(&describe_case_counts(run));
+    let counts = escape_markdown(&describe_case_counts(run.cases()));
     let mut text = format!("### joinder: {counts}\n\n");
     write_case_table(&mut text, &run.finished_cases);
     if text.len() > MAX_SUMMARY_BYTES {

@@ -6,9 +6,8 @@ use crate::tolerated_failure::ToleratedFailure;
 use joinder_model::event::Verdict;
 use joinder_model::text::style::verdict_label;
 
-/// Its name is the CSS class that gives the colour.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-#[serde(rename_all = "lowercase")]
+#[serde(into = "&str")]
 pub(super) enum StatusClass {
     Pass,
     Known,
@@ -16,8 +15,20 @@ pub(super) enum StatusClass {
     Fail,
 }
 
+/// The CSS class that gives the colour.
+impl From<StatusClass> for &str {
+    fn from(class: StatusClass) -> Self {
+        match class {
+            StatusClass::Pass => "pass",
+            StatusClass::Known => "known",
+            StatusClass::Inconclusive => "inconclusive",
+            StatusClass::Fail => "fail",
+        }
+    }
+}
+
 impl StatusClass {
-    pub(super) fn for_verdict(verdict: Verdict) -> Self {
+    fn for_verdict(verdict: Verdict) -> Self {
         match verdict {
             Verdict::Pass => Self::Pass,
             Verdict::KnownFailure | Verdict::NotApplicable => Self::Known,
@@ -29,7 +40,7 @@ impl StatusClass {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub(super) struct Badge {
-    class: StatusClass,
+    pub(super) class: StatusClass,
     word: &'static str,
 }
 

@@ -30,8 +30,7 @@ impl CaseOutcome {
             CaseStatus::Passed => Badge::new(StatusClass::Pass, "Passed"),
         };
 
-        let mut parts = Vec::from_iter(case.record_damage.clone());
-        parts.extend(account.map(|account| format!("{}.", account.title())));
+        let mut parts = Vec::from_iter(account.map(|account| format!("{}.", account.title())));
         if account.is_none() || case.status() == CaseStatus::Stopped {
             parts.push(describe_result(case));
         }
@@ -52,12 +51,14 @@ impl CaseOutcome {
             parts.push(format!("{ignored} failed but ignored."));
         }
 
-        if account.is_none() && case.status() == CaseStatus::Passed {
+        if account.is_none() {
             let violated = invariant_names(case, Verdict::Fail).join(", ");
             parts.extend(
                 (!violated.is_empty()).then(|| format!("Violated, but not enforced: {violated}.")),
             );
         }
+
+        parts.extend(case.record_damage.clone());
 
         let sentence = parts.join(" ");
         Self { badge, sentence }

@@ -1,9 +1,11 @@
 //! All that the page of a case shows. The serialized names are those that `page.html` reads.
 
 use std::io;
+use std::path::Path;
 
 use serde::Serialize;
 
+use super::INDEX_FILE;
 use super::badge::StatusClass;
 use super::case_outcome::CaseOutcome;
 use super::findings::{self, Failures, Finding};
@@ -12,8 +14,9 @@ use super::log_links::{LogLink, list_log_links};
 use super::plots::{Plot, plots};
 use super::templates::render_template;
 use super::time_axis::Scale;
-use super::timeline::{Timeline, task_bands};
+use super::timeline::Timeline;
 use crate::account::account_of;
+use crate::case_files::report_name;
 use crate::case_queries::{
     has_step_passed, invariants_found, is_one_of_several_cases, task_timeout,
 };
@@ -47,8 +50,8 @@ const NO_CALLS: &str = "–";
 type Table = Vec<Vec<String>>;
 
 /// The page of a case that has ended or was interrupted.
-pub(crate) fn render_page(run: &RunState, case: &Case) -> io::Result<Vec<u8>> {
-    let view = PageView::new(run, case);
+pub(crate) fn render_page(run_dir: &Path, run: &RunState, case: &Case) -> io::Result<Vec<u8>> {
+    let view = PageView::new(run_dir, run, case);
     render_template("page.html", &view)
 }
 
@@ -56,7 +59,7 @@ pub(crate) fn render_page(run: &RunState, case: &Case) -> io::Result<Vec<u8>> {
 pub(super) struct PageView<'a> {
     title: &'a str,
     #[serde(rename = "up")]
-    index_link: Option<&'static str>,
+    index_link: Option<String>,
     outcome: CaseOutcome,
     account: Option<Account>,
     logs: Vec<LogLink>,
@@ -79,11 +82,6 @@ pub(super) struct PageView<'a> {
     invariant_counts: String,
 
     timeline: Timeline,
-    /// Left edges and widths.
-    #[serde(rename = "bands")]
-    task_bands: Vec<(String, String)>,
-    #[serde(rename = "seconds")]
-    axis_length: String,
     plots: Vec<Plot>,
 
     #[serde(rename = "calls")]
@@ -101,15 +99,17 @@ pub(super) struct PageView<'a> {
 
 impl<'a> PageView<'a> {
     /// Gathers all that the page of a case shows.
-    pub(super) fn new(run: &'a RunState, case: &'a Case) -> Self {
+    pub(super) fn new(run_dir: &Path, run: &'a RunState, case: &'a Case) -> Self {
         let scale = Scale::for_case(run, case);
         let account = account_of(case);
+        let failures = findings::failures(run, case, scale);
         Self {
             // The header.
             title: &case.name,
-            index_link: is_one_of_several_cases(case).then_some("../index.html"),
+            index_link: is_one_of_several_cases(case)
+                .then(|| format!("../{}", report_name(run_dir, INDEX_FILE))),
             outcome: CaseOutcome::new(case, account.as_ref()),
-            logs: list_log_links(case),
+            logs: list_log_links(&run_dir.join(&case.folder), case),
             overload: describe_overload(case).map(|lines| lines.join("; ")),
             summary: &case.summary,
             highlights: highlights(&run.cluster, case, scale),
@@ -118,17 +118,14 @@ impl<'a> PageView<'a> {
 
             // The verdicts, and what the clean-up could not remove.
             causes: explain_failure_causes(case),
-            failures: findings::failures(run, case, scale),
             leftovers: &case.leftovers,
             passed: findings::passed_expectations(case, scale),
             invariants: findings::invariants(case, scale),
             invariant_counts: describe_invariant_counts(case),
 
             // The charts.
-            timeline: Timeline::new(run, case, account.as_ref(), scale),
-            task_bands: task_bands(case, scale),
-            axis_length: format!("{:.1}s", scale.length_in_seconds()),
-            plots: plots(&run.cluster, case, scale),
+            timeline: Timeline::new(run, case, account.as_ref(), &failures, scale),
+            plots: plots(run, case, scale),
 
             // The tables.
             kubeadm_calls: kubeadm_calls_table(&run.cluster, case),
@@ -141,6 +138,7 @@ impl<'a> PageView<'a> {
             omitted_notes: run.dropped_notes,
 
             account,
+            failures,
         }
     }
 }

@@ -3,9 +3,10 @@
 
 use std::collections::BTreeMap;
 
+use super::badge::StatusClass;
 use super::css_class;
 use super::join_spans::{describe_span_kind, is_publish_timeout};
-use super::lanes::{LOW_LANE_HEIGHT, LabelStyle, Lanes, TALL_LANE_HEIGHT, assign_rows};
+use super::lanes::{LabelStyle, Lanes};
 use super::time_axis::Scale;
 use crate::mirror_pod_wait::MIRROR_POD_REASON;
 use crate::periods::{
@@ -23,10 +24,6 @@ use joinder_model::state::{
 use joinder_system::clock::{Stamp, human_duration};
 use joinder_system::time_range::TimeRange;
 
-/// In pixels.
-const SPACE_ABOVE_NODE: u32 = 10;
-/// Rows of nodes below the learner slot. More are not needed, because each node also waits on its own lane.
-const MAX_WAITING_ROWS: u32 = 6;
 const LEADER_COLOURS: usize = 4;
 
 /// Draws the lanes of one cluster.
@@ -40,10 +37,8 @@ pub(super) struct ClusterPainter<'a> {
 }
 
 /// A node waits for the learner slot.
-#[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct SlotWait {
     range: TimeRange,
-    node: String,
     text: String,
 }
 
@@ -87,20 +82,22 @@ impl<'a> ClusterPainter<'a> {
     fn draw_faults(&mut self) {
         for fault in &self.cluster.faults.histories {
             let label = format!("fault {}", fault.id);
-            let changes = self.describe_fault_changes(&fault.description, &fault.status_changes);
-            let tooltip = format!("{label}\n{changes}");
-            self.lanes
-                .start_lane(&label, LabelStyle::Heading, LOW_LANE_HEIGHT);
+            let description =
+                self.describe_fault_changes(&fault.description, &fault.status_changes);
+            self.lanes.start_lane(&label, LabelStyle::Heading);
 
             let end = fault.ended.unwrap_or(self.cluster_end);
             let waiting_end = fault.began.unwrap_or(end);
             let waiting = TimeRange::new(fault.armed, waiting_end);
-            self.lanes
-                .add_unlabelled_bar(waiting, css_class::FAULT_WAITING, &tooltip);
+            self.lanes.add_unlabelled_bar(
+                waiting,
+                css_class::FAULT_WAITING,
+                &format!("waits for its trigger: {}", fault.description),
+            );
             if let Some(start) = fault.began {
                 let active = TimeRange::new(start, end);
                 self.lanes
-                    .add_bar(active, css_class::FAULT_ACTIVE, &fault.id, &tooltip);
+                    .add_bar(active, css_class::FAULT_ACTIVE, &fault.id, &description);
             }
         }
     }
@@ -117,19 +114,15 @@ impl<'a> ClusterPainter<'a> {
     /// Draws the lane with one bar for each Raft term. A member keeps its colour in all terms that
     /// it leads.
     fn draw_leaders(&mut self) {
-        if self.cluster.terms.is_empty() {
-            return;
-        }
-        self.lanes
-            .start_lane("leader, term", LabelStyle::Heading, LOW_LANE_HEIGHT);
+        self.lanes.start_lane("leader, term", LabelStyle::Heading);
 
         let mut colours = LeaderColours::default();
         for (term, period) in leader_terms(self.cluster) {
             let mut range = period.ending_by(self.cluster_end);
             let Some(leader_id) = term.leader else {
-                let tooltip = "no responding member knows a leader";
+                let description = "no responding member knows a leader";
                 self.lanes
-                    .add_bar(range, css_class::NO_LEADER, "no leader", tooltip);
+                    .add_bar(range, css_class::NO_LEADER, "no leader", description);
                 continue;
             };
 
@@ -144,8 +137,8 @@ impl<'a> ClusterPainter<'a> {
             };
             let class = colours.class_for(leader_id);
             let text = format!("{leader}, term {}", term.term);
-            let tooltip = format!("leader {text}");
-            self.lanes.add_bar(range, &class, &text, &tooltip);
+            let description = format!("leader {text}");
+            self.lanes.add_bar(range, &class, &text, &description);
         }
     }
 
@@ -182,14 +175,8 @@ impl<'a> ClusterPainter<'a> {
     }
 
     fn draw_new_clusters(&mut self) {
-        let clusters = self.list_new_clusters();
-        if clusters.is_empty() {
-            return;
-        }
-
-        self.lanes
-            .start_lane("new cluster", LabelStyle::Heading, LOW_LANE_HEIGHT);
-        for (founder, range) in clusters {
+        self.lanes.start_lane("new cluster", LabelStyle::Heading);
+        for (founder, range) in self.list_new_clusters() {
             let text = format!("founded by {}", self.abbreviate(founder));
             self.lanes
                 .add_bar(range, css_class::NEW_CLUSTER, &text, &text);
@@ -200,17 +187,8 @@ impl<'a> ClusterPainter<'a> {
     /// admits one learner at a time (the learner slot), so the nodes that waited for it are drawn
     /// below.
     fn draw_learner_slot(&mut self) {
-        let members = &self.cluster.members;
-        let has_learners = members
-            .values()
-            .any(|member| learner_period(member).is_some());
-        if !has_learners {
-            return;
-        }
-
-        self.lanes
-            .start_lane("learner slot", LabelStyle::Heading, LOW_LANE_HEIGHT);
-        for member in members.values() {
+        self.lanes.start_lane("learner slot", LabelStyle::Heading);
+        for member in self.cluster.members.values() {
             self.draw_time_as_learner(member);
         }
         self.draw_waiting_nodes();
@@ -228,48 +206,22 @@ impl<'a> ClusterPainter<'a> {
             None => "?".to_owned(),
         };
         // etcd admits one learner (non-voting member) at a time, so other joins have to wait meanwhile.
-        let tooltip = format!("{name} holds the learner slot");
+        let description = format!("{name} holds the learner slot");
         self.lanes
-            .add_bar(range, css_class::MEMBER_LEARNER, &name, &tooltip);
+            .add_bar(range, css_class::MEMBER_LEARNER, &name, &description);
     }
 
     /// Draws a lane with a bar for each time that a node waited until etcd admitted it as a
-    /// learner. Waits that overlap get separate rows; those beyond the last row are left out.
+    /// learner.
     fn draw_waiting_nodes(&mut self) {
-        let waits = self.all_slot_waits();
-        if waits.is_empty() {
-            return;
-        }
-
-        let rows = assign_rows(waits.iter().map(|wait| wait.range));
-        let shows_all = rows.iter().all(|row| *row < MAX_WAITING_ROWS);
-        let label = if shows_all {
-            "waiting"
-        } else {
-            "waiting (some)"
-        };
-        self.lanes
-            .start_lane(label, LabelStyle::Indented, LOW_LANE_HEIGHT);
-
-        for (wait, row) in waits.iter().zip(rows) {
-            if row >= MAX_WAITING_ROWS {
-                continue;
-            }
-            let class = css_class::WAITING_FOR_LEARNER_SLOT;
-            let tooltip = format!("{} {}", wait.node, wait.text);
-            self.lanes.select_row(row);
-            self.lanes.add_bar(wait.range, class, &wait.node, &tooltip);
-        }
-    }
-
-    /// The waits of all nodes for the learner slot, the earliest first.
-    fn all_slot_waits(&self) -> Vec<SlotWait> {
-        let mut waits = Vec::new();
+        self.lanes.start_lane("waiting", LabelStyle::Indented);
         for (name, node) in &self.cluster.nodes {
-            waits.extend(self.slot_waits(name, node));
+            for wait in self.slot_waits(name, node) {
+                let (class, node) = (css_class::WAITING_FOR_LEARNER_SLOT, self.abbreviate(name));
+                let description = format!("{node} {}", wait.text);
+                self.lanes.add_bar(wait.range, class, &node, &description);
+            }
         }
-        waits.sort();
-        waits
     }
 
     /// The times during which etcd, which admits one learner at a time, refused to add this node: one for each kubeadm
@@ -288,7 +240,6 @@ impl<'a> ClusterPainter<'a> {
                 .unwrap_or(kubeadm_end);
             waits.push(SlotWait {
                 range: TimeRange::new(refusals.first, end),
-                node: self.abbreviate(name),
                 text: format!("waiting, refused {}×", refusals.count),
             });
         }
@@ -312,95 +263,102 @@ impl<'a> ClusterPainter<'a> {
             return;
         }
 
-        self.lanes.add_space(SPACE_ABOVE_NODE);
-        self.lanes
-            .start_lane("clients", LabelStyle::Node, LOW_LANE_HEIGHT);
+        self.lanes.start_lane("clients", LabelStyle::Node);
         for (name, client) in clients {
             self.draw_client(name, client);
         }
     }
 
-    /// Draws the lane of one of joinder's test clients, which reads or writes all the time: a bar up to
-    /// its last successful call, and on top of that the gaps without a success, and the failed calls.
+    /// Draws the lane of one of joinder's test clients, which reads or writes all the time: when its calls succeeded and when
+    /// none did, and below that the failed calls.
     fn draw_client(&mut self, name: &str, client: &ClientStats) {
         let Some(first_call) = client.first_calls.first() else {
             return;
         };
-        let Some(last_call_end) = client.last_call_ended else {
-            return;
-        };
         let label = self.abbreviate(name);
+        self.lanes.start_lane(&label, LabelStyle::Indented);
+
+        let calls = describe_call_kind(client);
+        let mut success_start = first_call.began;
+        for gap in &client.gaps {
+            self.draw_successes(client, TimeRange::new(success_start, gap.range.start));
+            let pause_end = gap
+                .attempts
+                .map_or(gap.range.end, |attempts| attempts.start);
+            if gap.range.start < pause_end {
+                let pause = TimeRange::new(gap.range.start, pause_end);
+                self.lanes
+                    .add_unlabelled_bar(pause, css_class::NO_CALL_ENDS, "no call ends");
+            }
+            if let Some(attempts) = gap.attempts {
+                self.draw_gap(attempts, &format!("no successful {calls}"));
+            }
+            success_start = gap.range.end;
+        }
+        if let Some(last_success) = client.longest_gap.last_acknowledgement() {
+            self.draw_successes(client, TimeRange::new(success_start, last_success));
+        }
+        if let Some(attempts) = client.longest_gap.unanswered_attempts() {
+            self.draw_gap(attempts, &format!("no more successful {calls}"));
+        }
+        self.draw_failed_calls(client);
+    }
+
+    fn draw_successes(&mut self, client: &ClientStats, range: TimeRange) {
+        if !range.duration().is_zero() {
+            self.lanes.add_unlabelled_bar(
+                range,
+                css_class::CALLS_SUCCEED,
+                &describe_client(client),
+            );
+        }
+    }
+
+    fn draw_gap(&mut self, gap: TimeRange, description: &str) {
+        let length = human_duration(gap.duration());
         self.lanes
-            .start_lane(&label, LabelStyle::Indented, LOW_LANE_HEIGHT);
-
-        // If no call has succeeded, the bar is empty and the gap begins with the first call.
-        let last_success = client.last_success.unwrap_or(first_call.began);
-        self.lanes.add_unlabelled_bar(
-            TimeRange::new(first_call.began, last_success),
-            css_class::CALLS_SUCCEED,
-            &describe_client(name, client),
-        );
-
-        let reads_or_writes = describe_call_kind(client);
-        let mut gaps: Vec<TimeRange> = client.gaps.clone();
-        for &gap in &gaps {
-            let tooltip = format!("{name}: no successful {reads_or_writes}");
-            self.lanes
-                .add_unlabelled_bar(gap, css_class::NO_CALL_SUCCEEDS, &tooltip);
-        }
-        // `client.gaps` only has the gaps that a success has ended.
-        if last_success < last_call_end {
-            let gap = TimeRange::new(last_success, last_call_end);
-            let tooltip = format!("{name}: no more successful {reads_or_writes}");
-            self.lanes
-                .add_unlabelled_bar(gap, css_class::NO_CALL_SUCCEEDS, &tooltip);
-            gaps.push(gap);
-        }
-        self.draw_failed_calls(name, client);
-
-        // These come last, so that no failed call covers a digit.
-        for gap in gaps {
-            let length = human_duration(gap.duration());
-            self.lanes.add_bar(gap, css_class::LABEL, &length, &length);
-        }
+            .add_bar(gap, css_class::NO_CALL_SUCCEEDS, &length, description);
     }
 
     /// Draws a bar for each failed call of a client. A series of repeated failures has one bar, at
     /// its first call.
-    fn draw_failed_calls(&mut self, name: &str, client: &ClientStats) {
+    fn draw_failed_calls(&mut self, client: &ClientStats) {
         for RepeatedFailure { call, count } in &client.failures {
-            let class = if call.is_result_unknown {
-                css_class::CALL_RESULT_UNKNOWN
+            let (class, result) = if call.is_result_unknown {
+                (css_class::CALL_RESULT_UNKNOWN, "result unknown")
             } else {
-                css_class::CALL_FAILED
+                (css_class::CALL_FAILED, "failed")
             };
             let error = call.failure_reason.as_deref().unwrap_or_default();
-            let tooltip = if *count > 1 {
-                format!("{name}: {count} calls, the first: {error}")
+            let description = if *count > 1 {
+                format!("{result}, {count} calls; the first: {error}")
             } else {
-                format!("{name}: {error}")
+                format!("{result}: {error}")
             };
-            self.lanes
-                .add_unlabelled_bar(TimeRange::new(call.began, call.ended), class, &tooltip);
+            self.lanes.add_unlabelled_bar(
+                TimeRange::new(call.began, call.ended),
+                class,
+                &description,
+            );
         }
     }
 
     /// Draws a node's lanes: one for its start and kubeadm's phases, then those for its calls, its etcd member, and
     /// the timed parts (spans) of its joins.
     fn draw_node(&mut self, name: &str, node: &NodeState) {
-        self.lanes.add_space(SPACE_ABOVE_NODE);
-        self.lanes.start_lane(
-            self.case.short_node_name(name),
-            LabelStyle::Node,
-            TALL_LANE_HEIGHT,
-        );
+        self.lanes
+            .start_lane(self.case.short_node_name(name), LabelStyle::Node);
         self.draw_node_start(node);
         for run in &node.kubeadm_runs {
             self.draw_kubeadm_run(run);
         }
 
+        self.draw_kubeadm_failures(node);
         self.draw_calls_lane(name);
         self.draw_member_lane(name, node);
+        self.lanes.start_lane("etcd notes", LabelStyle::Indented);
+        self.draw_publish_timeouts(node);
+        self.draw_outages(node);
         self.draw_api_server_lane(name);
         self.draw_spans_lane(node);
     }
@@ -410,8 +368,7 @@ impl<'a> ClusterPainter<'a> {
         let Some(periods) = self.cluster.list_periods.get(node) else {
             return;
         };
-        self.lanes
-            .start_lane("API server", LabelStyle::Indented, LOW_LANE_HEIGHT);
+        self.lanes.start_lane("API server", LabelStyle::Indented);
 
         for period in periods {
             let (class, text, result) = match period.outcome {
@@ -419,16 +376,16 @@ impl<'a> ClusterPainter<'a> {
                 ListOutcome::Stale => (css_class::STALE_ANSWERS, "stale lists", "are stale"),
                 ListOutcome::Failed => (css_class::NO_CALL_SUCCEEDS, "", "fail"),
             };
-            let tooltip = format!("{} lists {result}\n{}", period.list_count, period.detail);
+            let description = format!("{} lists {result}\n{}", period.list_count, period.detail);
             self.lanes
-                .add_bar(period.range, class, text, tooltip.trim_end());
+                .add_bar(period.range, class, text, description.trim_end());
         }
     }
 
     /// Draws bars for creating and booting the node's container.
     fn draw_node_start(&mut self, node: &NodeState) {
         for record in &node.operations {
-            let (label, tooltip) = match record.operation {
+            let (label, description) = match record.operation {
                 Operation::CreateNode => ("create", "creating the container"),
                 Operation::Boot => ("boot", "boots, up to containerd's socket"),
                 // The other operations run kubeadm, whose phases are drawn instead.
@@ -436,12 +393,11 @@ impl<'a> ClusterPainter<'a> {
             };
             let range = TimeRange::new(record.began, record.began.after(record.duration));
             self.lanes
-                .add_bar(range, css_class::NODE_START, label, tooltip);
+                .add_bar(range, css_class::NODE_START, label, description);
         }
     }
 
-    /// Draws one kubeadm command: a bar until its first phase, a bar for each phase, and a flag at
-    /// its end if it failed.
+    /// Draws one kubeadm command: a bar until its first phase, and a bar for each phase.
     fn draw_kubeadm_run(&mut self, run: &KubeadmRun) {
         let command = format!("kubeadm {}", run.command);
         let end = run.ended.unwrap_or(self.cluster_end);
@@ -459,53 +415,32 @@ impl<'a> ClusterPainter<'a> {
 
         for phase in phases {
             let range = phase.period.ending_by(end);
-            let tooltip = format!("{command}: {}", phase.name);
+            let description = format!("{command}: {}", phase.name);
             self.lanes
-                .add_bar(range, phase_class(phase.name), phase.name, &tooltip);
+                .add_bar(range, phase_class(phase.name), phase.name, &description);
         }
-
-        self.draw_failure_flag(run);
     }
 
-    /// Puts a flag at the end of a kubeadm command if it has failed or was killed.
-    fn draw_failure_flag(&mut self, run: &KubeadmRun) {
-        let Some(error) = run.failure() else {
-            return;
-        };
-        let Some(end) = run.ended else {
-            return;
-        };
-
-        let result = match run.exit_code {
-            Some(_) => "failed",
-            None => "killed",
-        };
-        let tooltip = format!(
-            "kubeadm {} {result} at {}: {error}",
-            run.command,
-            self.scale.format_time(end)
-        );
-        self.lanes.add_flag(end, result, tooltip);
+    /// Marks the end of each kubeadm command that has failed or was killed.
+    fn draw_kubeadm_failures(&mut self, node: &NodeState) {
+        self.lanes
+            .start_lane("kubeadm failed", LabelStyle::Indented);
+        for run in &node.kubeadm_runs {
+            if let (Some(error), Some(end)) = (run.failure(), run.ended) {
+                let description = format!("kubeadm {}: {error}", run.command);
+                self.lanes
+                    .add_diamond(None, end, StatusClass::Fail.into(), &description);
+            }
+        }
     }
 
     /// Draws the lane of the calls that a node's kubeadm has made, if a proxy has recorded any.
     fn draw_calls_lane(&mut self, node: &str) {
-        let calls: Vec<&KubeadmCall> = self
-            .cluster
-            .faults
-            .recent_calls
-            .iter()
-            .filter(|recorded| recorded.node == node)
-            .map(|recorded| &recorded.call)
-            .collect();
-        if calls.is_empty() {
-            return;
-        }
-
-        self.lanes
-            .start_lane("calls", LabelStyle::Indented, LOW_LANE_HEIGHT);
-        for call in calls {
-            self.draw_kubeadm_call(call);
+        self.lanes.start_lane("calls", LabelStyle::Indented);
+        for recorded in &self.cluster.faults.recent_calls {
+            if recorded.node == node {
+                self.draw_kubeadm_call(&recorded.call);
+            }
         }
     }
 
@@ -521,49 +456,52 @@ impl<'a> ClusterPainter<'a> {
         };
 
         let range = TimeRange::new(call.began, call.ended);
-        let tooltip = format!("{} to {}: {result}", call.method, call.endpoint);
-        self.lanes.add_bar(range, class, &call.method, &tooltip);
+        let description = format!("{} to {}: {result}", call.method, call.endpoint);
+        self.lanes.add_bar(range, class, &call.method, &description);
     }
 
-    /// Draws the lane of a node's etcd member: its waits to be added as a learner, its states, its delays at the
-    /// start, and the times without an answer. A node that has neither a member nor a wait gets no lane.
+    /// Draws the lane of a node's etcd member: its waits to be added as a learner, and its roles.
     fn draw_member_lane(&mut self, name: &str, node: &NodeState) {
-        let members = self.members_on(name);
-        let waits = self.slot_waits(name, node);
-        if members.is_empty() && waits.is_empty() {
-            return;
+        self.lanes.start_lane("member", LabelStyle::Indented);
+        for SlotWait { range, text } in self.slot_waits(name, node) {
+            self.lanes
+                .add_bar(range, css_class::WAITING_FOR_LEARNER_SLOT, &text, &text);
         }
 
-        self.lanes
-            .start_lane("member", LabelStyle::Indented, LOW_LANE_HEIGHT);
-        for wait in waits {
+        let members = self.members_on(name);
+        let mut own_clusters = self.list_new_clusters();
+        own_clusters.retain(|(founder, _)| *founder == name);
+        // A founder can have the ID of an earlier member, and then has no history of its own.
+        own_clusters.retain(|(_, range)| {
+            let mut votes = members
+                .iter()
+                .filter_map(|member| milestone_time(member, MemberMilestone::Founded));
+            !votes.any(|time| range.contains(time))
+        });
+
+        for member in members {
+            let starts = own_clusters.iter().map(|(_, range)| range.start);
+            let replacement = starts.filter(|start| member.was_voter_at(*start)).min();
+            self.draw_member_states(member, replacement);
+        }
+        for (_, range) in own_clusters {
+            let end = self.find_wipe(name, range).unwrap_or(range.end);
+            let text = "voter of the new cluster";
             self.lanes.add_bar(
-                wait.range,
-                css_class::WAITING_FOR_LEARNER_SLOT,
-                &wait.text,
-                &wait.text,
+                TimeRange::new(range.start, end),
+                css_class::NEW_CLUSTER,
+                text,
+                text,
             );
         }
-        for member in members {
-            self.draw_member_states(member);
-        }
-        // A founder can have the ID of a member that was removed, so it has no history of its own.
-        for (founder, range) in self.list_new_clusters() {
-            if founder == name {
-                let text = "voter of the new cluster";
-                self.lanes
-                    .add_bar(range, css_class::NEW_CLUSTER, text, text);
-            }
-        }
-        self.draw_publish_timeouts(node);
-        self.draw_outages(node);
     }
 
     /// Draws one bar for each state of a member. A state lasts until the next one, and the last
-    /// state until the member's removal or the end of the cluster.
-    fn draw_member_states(&mut self, member: &MemberHistory) {
-        let member_end =
-            milestone_time(member, MemberMilestone::Removed).unwrap_or(self.cluster_end);
+    /// state until the member's `replacement`, its removal or the end of the cluster.
+    fn draw_member_states(&mut self, member: &MemberHistory, replacement: Option<Stamp>) {
+        let member_end = replacement
+            .or(milestone_time(member, MemberMilestone::Removed))
+            .unwrap_or(self.cluster_end);
         let changes = state_changes(member);
 
         for (index, change) in changes.iter().enumerate() {
@@ -573,20 +511,23 @@ impl<'a> ClusterPainter<'a> {
             };
             let range = TimeRange::new(change.time, state_end);
             let name = change.state.name();
-            let tooltip = format!("member {name}");
             self.lanes
-                .add_bar(range, change.state.css_class(), name, &tooltip);
+                .add_bar(range, change.state.css_class(), name, name);
         }
     }
 
     /// Draws the times during which a new member on this node served no clients, because it had missed
     /// that its name was published to the cluster, and waited for a timeout before it tried again.
     fn draw_publish_timeouts(&mut self, node: &NodeState) {
-        let class = css_class::with_publish_timeout(css_class::MEMBER_NOT_ANSWERING);
-        let tooltip = "etcd serves no clients until it publishes its name again after 7s";
+        let description =
+            "publish timeout: etcd serves no clients until it publishes its name again after 7s";
         for delay in node.publish_delays(self.cluster_end) {
-            self.lanes
-                .add_bar(delay, &class, "publish timeout", tooltip);
+            self.lanes.add_bar(
+                delay,
+                css_class::PUBLISH_TIMEOUT,
+                "publish timeout",
+                description,
+            );
         }
     }
 
@@ -600,26 +541,22 @@ impl<'a> ClusterPainter<'a> {
 
             let end = outage.end.unwrap_or(self.cluster_end).max(outage.start);
             let range = TimeRange::new(outage.start, end);
-            let (label, tooltip) = if node.has_waited_for_mirror_pod(range) {
+            let (label, description) = if node.has_waited_for_mirror_pod(range) {
                 ("waits for its mirror pod", MIRROR_POD_REASON)
             } else {
                 ("no response", "etcd does not respond")
             };
             self.lanes
-                .add_bar(range, css_class::MEMBER_NOT_ANSWERING, label, tooltip);
+                .add_bar(range, css_class::MEMBER_NOT_ANSWERING, label, description);
         }
     }
 
     /// Draws the lane with the timed parts (spans) of the node's joins, such as preflight and
     /// promotion.
     fn draw_spans_lane(&mut self, node: &NodeState) {
-        if node.spans.is_empty() {
-            return;
-        }
-        self.lanes
-            .start_lane("spans", LabelStyle::Indented, LOW_LANE_HEIGHT);
+        self.lanes.start_lane("spans", LabelStyle::Indented);
 
-        // The span of the whole join is left out, because its bar would hide those of its parts.
+        // The span of the whole join is left out, because it is the sum of the others.
         for span in join_spans(node).filter(|span| span.kind != SpanKind::Join) {
             self.draw_span(span);
         }
@@ -628,18 +565,21 @@ impl<'a> ClusterPainter<'a> {
     /// Draws a bar for one timed part of a join.
     fn draw_span(&mut self, span: &JoinSpan) {
         let name = span.kind.as_str();
-        let tooltip = format!("span {name}: {}", describe_span_kind(span.kind));
+        let description = format!("{name}: {}", describe_span_kind(span.kind));
         let range = span_range(span);
         let class = css_class::for_join_span(span.kind);
 
         // A new etcd member must publish its name to the cluster before it serves clients. If the first attempt times
         // out, the join takes seconds longer, so this bar stands out.
         if is_publish_timeout(span) {
-            let class = css_class::with_publish_timeout(&class);
-            self.lanes
-                .add_bar(range, &class, "publish timeout", &tooltip);
+            self.lanes.add_bar(
+                range,
+                css_class::PUBLISH_TIMEOUT,
+                "publish timeout",
+                &description,
+            );
         } else {
-            self.lanes.add_bar(range, &class, name, &tooltip);
+            self.lanes.add_bar(range, &class, name, &description);
         }
     }
 
@@ -693,7 +633,7 @@ impl MemberState {
 
     fn name(self) -> &'static str {
         match self {
-            Self::Announced => "announced",
+            Self::Announced => "learner, not started",
             Self::Learner => "learner",
             Self::Voter => "voter",
         }
@@ -734,12 +674,15 @@ fn describe_call_kind(client: &ClientStats) -> &'static str {
     if client.is_writer { "writes" } else { "reads" }
 }
 
-fn describe_client(name: &str, client: &ClientStats) -> String {
-    let reads_or_writes = describe_call_kind(client);
-    let longest_gap = human_duration(client.longest_gap());
+fn describe_client(client: &ClientStats) -> String {
+    let longest_gap = client.longest_gap.longest().map(|gap| gap.range.duration());
     format!(
-        "{name}: {} {reads_or_writes}, {} failed, {} with unknown result; longest gap {longest_gap}",
-        client.call_count, client.failed_count, client.unknown_count
+        "{} succeed. In all: {} calls, {} failed, {} with unknown result; this client's longest gap {}",
+        describe_call_kind(client),
+        client.call_count,
+        client.failed_count,
+        client.unknown_count,
+        human_duration(longest_gap.unwrap_or_default())
     )
 }
 

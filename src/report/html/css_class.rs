@@ -2,6 +2,9 @@
 
 use joinder_model::event::SpanKind;
 
+pub(super) const CIRCLE: &str = "circle";
+pub(super) const DIAMOND: &str = "diamond";
+
 pub(super) const FAULT_WAITING: &str = "f-armed";
 pub(super) const FAULT_ACTIVE: &str = "f-done";
 
@@ -29,14 +32,13 @@ pub(super) const JOIN_SPAN_SLOT_WAIT: &str = "s-slot-wait";
 
 pub(super) const CALLS_SUCCEED: &str = "w-ok";
 pub(super) const NO_CALL_SUCCEEDS: &str = "w-gap";
+pub(super) const NO_CALL_ENDS: &str = "w-pause";
 pub(super) const CALL_FAILED: &str = "w-fail";
 pub(super) const STALE_ANSWERS: &str = "w-stale";
 pub(super) const CALL_RESULT_UNKNOWN: &str = "w-unknown";
 
 /// A new member waits for etcd's publish timeout.
 pub(super) const PUBLISH_TIMEOUT: &str = "late";
-/// A bar that only has a text, which is drawn over other bars.
-pub(super) const LABEL: &str = "label";
 pub(super) const NEW_CLUSTER: &str = "new-cluster";
 pub(super) const NO_LEADER: &str = "no-leader";
 
@@ -48,9 +50,4 @@ pub(super) fn for_leader(colour: usize) -> String {
 /// The classes of a timed part of a join.
 pub(super) fn for_join_span(kind: SpanKind) -> String {
     format!("{JOIN_SPAN} s-{}", kind.as_str())
-}
-
-/// Marks a bar with these classes as caused by etcd's publish timeout.
-pub(super) fn with_publish_timeout(classes: &str) -> String {
-    format!("{classes} {PUBLISH_TIMEOUT}")
 }

@@ -4,20 +4,24 @@ use serde::Serialize;
 
 use super::badge::{Badge, StatusClass};
 use super::time_axis::Scale;
-use crate::case_queries::{has_failed_subtask, invariants_found, task_verdicts, was_running_at};
+use crate::account::{Failure, list_failures};
+use crate::case_queries::{
+    has_failed_subtask, invariants_found, is_group, task_verdicts, was_running_at,
+};
 use crate::tolerated_failure::ToleratedFailure;
 use joinder_model::event::{INVARIANTS_TASK, Verdict};
-use joinder_model::state::{
-    Case, EvidenceLine, ExplainedVerdict, KubeadmRun, RunState, TaskRecord,
-};
+use joinder_model::state::{Case, ExplainedVerdict, KubeadmRun, RunState, TaskRecord, TaskState};
+use joinder_system::clock::Stamp;
 
 /// The name of the finding about a task's step. `page.html` has it too.
 const STEP_FINDING: &str = "the step itself";
 
 #[derive(Serialize)]
 pub(super) struct Finding {
+    /// Empty for one that is only a row of a table.
+    id: String,
     #[serde(flatten)]
-    badge: Badge,
+    pub(super) badge: Badge,
     task: String,
     name: String,
     #[serde(rename = "wanted")]
@@ -26,21 +30,37 @@ pub(super) struct Finding {
     actual: String,
     evidence: Vec<Evidence>,
     tails: Vec<LogTail>,
+    /// The timeline has a mark for each, to which `evidence` links.
+    #[serde(skip)]
+    pub(super) samples: Vec<Sample>,
 }
 
+/// A moment that a finding is based on.
+pub(super) struct Sample {
+    /// That of its mark in the timeline.
+    pub(super) id: String,
+    /// The number of its event, if it is one.
+    pub(super) seq: Option<u64>,
+    /// `None` if only the number is known.
+    pub(super) time: Option<Stamp>,
+    pub(super) text: String,
+    /// It is no evidence itself, but the last sample before the verdict.
+    is_last_seen: bool,
+}
+
+/// The samples that have the same text.
 #[derive(Serialize)]
 struct Evidence {
-    seq: u64,
-    /// `None` if only the number of the event is known.
+    id: String,
+    seq: Option<u64>,
     time: Option<String>,
     text: String,
-    /// It is no evidence itself, but the last sample before the verdict.
     #[serde(rename = "last")]
-    is_last_sample: bool,
-    /// How many more events have the same text.
+    is_last_seen: bool,
+    /// How many there are after the first.
     repeats: usize,
-    /// The time of the last of them.
-    until: Option<String>,
+    /// The ID and the time of the last of them.
+    until: Option<(String, String)>,
 }
 
 #[derive(Serialize)]
@@ -49,8 +69,9 @@ struct LogTail {
     lines: Vec<String>,
 }
 
-struct Problem {
+struct Problem<'a> {
     severity: Severity,
+    failure: Failure<'a>,
     finding: Finding,
 }
 
@@ -58,17 +79,29 @@ struct Problem {
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Severity {
     Failed,
+    /// A violation in a watched cluster that fails no case.
+    NotEnforced,
     Inconclusive,
     Known,
     Tolerated,
 }
 
-/// Failed steps, and checks that did not pass. The worst come first.
+/// Failed steps, and checks that did not pass.
 #[derive(Default, Serialize)]
 pub(super) struct Failures {
-    problems: Vec<Finding>,
+    /// That of the headline comes first.
+    failed: Vec<Finding>,
+    inconclusive: Vec<Finding>,
     /// Those that are expected or ignored.
     tolerated: Vec<Finding>,
+}
+
+impl Failures {
+    pub(super) fn all(&self) -> impl Iterator<Item = &Finding> {
+        [&self.failed, &self.inconclusive, &self.tolerated]
+            .into_iter()
+            .flatten()
+    }
 }
 
 pub(super) fn failures(run: &RunState, case: &Case, scale: Scale) -> Failures {
@@ -77,74 +110,130 @@ pub(super) fn failures(run: &RunState, case: &Case, scale: Scale) -> Failures {
         problems.extend(step_problem(run, case, task, scale));
         problems.extend(expectation_problems(task, scale));
     }
+    problems.extend(invariant_problems(case, scale));
 
-    for (verdict, severity) in [
-        (Verdict::Fail, Severity::Failed),
-        (Verdict::Inconclusive, Severity::Inconclusive),
-    ] {
-        for check in case.invariants_with(verdict) {
-            let finding =
-                Finding::for_check(Badge::for_verdict(verdict), INVARIANTS_TASK, check, scale);
-            problems.push(Problem { severity, finding });
-        }
-    }
+    let order_of_account = list_failures(case);
+    problems.sort_by_key(|problem| {
+        let rank = (order_of_account.iter()).position(|it| it.is_same_as(&problem.failure));
+        (rank.unwrap_or(usize::MAX), problem.severity)
+    });
 
-    for verdict in [Verdict::Fail, Verdict::Inconclusive] {
-        let badge = Badge::new(StatusClass::Known, "WARNING");
-        for check in case.unenforced_invariants_with(verdict) {
-            problems.push(Problem {
-                severity: Severity::Tolerated,
-                finding: Finding::for_check(badge, INVARIANTS_TASK, check, scale),
-            });
-        }
-    }
-
-    problems.sort_by_key(|problem| problem.severity);
     let mut failures = Failures::default();
-    for Problem { severity, finding } in problems {
-        match severity {
-            Severity::Failed | Severity::Inconclusive => failures.problems.push(finding),
-            Severity::Known | Severity::Tolerated => failures.tolerated.push(finding),
-        }
+    for (number, problem) in (1..).zip(problems) {
+        let group = match problem.severity {
+            Severity::Failed | Severity::NotEnforced => &mut failures.failed,
+            Severity::Inconclusive => &mut failures.inconclusive,
+            Severity::Known | Severity::Tolerated => &mut failures.tolerated,
+        };
+        group.push(problem.into_card(number, scale));
     }
     failures
 }
 
-/// The problem of a task whose step has failed, with the logs that may explain it; `None` if the
-/// step did not fail.
-fn step_problem(run: &RunState, case: &Case, task: &TaskRecord, scale: Scale) -> Option<Problem> {
+impl Problem<'_> {
+    /// Each card leads into the timeline: one without a sample, to the moment of its result.
+    fn into_card(self, number: usize, scale: Scale) -> Finding {
+        let mut finding = self.finding;
+        finding.id = format!("finding-{number}");
+        if finding.samples.iter().any(|sample| sample.time.is_some()) {
+            return finding;
+        }
+
+        let run_time = self.failure.task.and_then(|task| task.run_time);
+        let (time, text) = match self.failure.check {
+            Some(check) => (check.time, format!("{} was judged", finding.name)),
+            None => (
+                run_time.and_then(|time| time.end).unwrap_or(scale.end()),
+                format!("the end of task {}", finding.task),
+            ),
+        };
+        finding.samples.push(Sample {
+            id: format!("result-{number}"),
+            seq: None,
+            time: Some(time),
+            text,
+            is_last_seen: false,
+        });
+        finding.evidence = fold_evidence(&finding.samples, scale);
+        finding
+    }
+}
+
+/// The problem of a task whose step has failed or was cut off, with the logs that may explain it.
+fn step_problem<'a>(
+    run: &RunState,
+    case: &Case,
+    task: &'a TaskRecord,
+    scale: Scale,
+) -> Option<Problem<'a>> {
     // A group fails because of its tasks, which are listed themselves.
     if has_failed_subtask(case, task) {
         return None;
     }
-    let error = task.step_error()?;
-
-    let (severity, badge) = match ToleratedFailure::of_step(task) {
-        Some(tolerated) => (Severity::Tolerated, Badge::for_tolerated(tolerated)),
-        None => (Severity::Failed, Badge::for_verdict(Verdict::Fail)),
+    let is_cut_off = matches!(task.state, TaskState::Running { .. }) && !is_group(case, task);
+    let (severity, badge, actual) = match (task.step_error(), ToleratedFailure::of_step(task)) {
+        (Some(error), Some(why)) => (Severity::Tolerated, Badge::for_tolerated(why), error),
+        (Some(error), None) => (Severity::Failed, Badge::for_verdict(Verdict::Fail), error),
+        (None, _) if is_cut_off => (
+            Severity::Inconclusive,
+            Badge::new(StatusClass::Inconclusive, "STOPPED"),
+            "the record ends while it runs".to_owned(),
+        ),
+        (None, _) => return None,
     };
+
+    let commands = list_failed_kubeadms(run, case, task);
+    let samples: Vec<Sample> = commands
+        .iter()
+        .filter_map(FailedKubeadm::to_sample)
+        .collect();
     let finding = Finding {
+        id: String::new(),
         badge,
         task: task.plan.name.clone(),
         name: STEP_FINDING.to_owned(),
         expected: task.plan.summary.clone(),
-        actual: error,
-        evidence: Vec::new(),
-        tails: log_tails(run, case, task, scale),
+        actual,
+        evidence: fold_evidence(&samples, scale),
+        tails: log_tails(run, task, &commands, scale),
+        samples,
     };
-    Some(Problem { severity, finding })
+    Some(Problem {
+        severity,
+        failure: Failure::of_step(case, task),
+        finding,
+    })
 }
 
 /// The page's entries for those expectations of a task that have failed or are inconclusive.
-fn expectation_problems(task: &TaskRecord, scale: Scale) -> Vec<Problem> {
-    let mut problems = Vec::new();
-    for expectation in &task.verdicts {
-        if let Some(severity) = problem_severity(task, expectation) {
-            let finding = Finding::for_expectation(task, expectation, scale);
-            problems.push(Problem { severity, finding });
-        }
-    }
-    problems
+fn expectation_problems(task: &TaskRecord, scale: Scale) -> impl Iterator<Item = Problem<'_>> {
+    task.verdicts.iter().filter_map(move |check| {
+        Some(Problem {
+            severity: problem_severity(task, check)?,
+            failure: Failure::of_expectation(task, check),
+            finding: Finding::for_expectation(task, check, scale),
+        })
+    })
+}
+
+fn invariant_problems(case: &Case, scale: Scale) -> impl Iterator<Item = Problem<'_>> {
+    case.invariants.iter().filter_map(move |check| {
+        let verdict = check.judgement.verdict;
+        let (severity, badge) = match (verdict, check.judgement.unenforced) {
+            (_, Some(Verdict::Fail)) => (
+                Severity::NotEnforced,
+                Badge::new(StatusClass::Inconclusive, "NOT ENFORCED"),
+            ),
+            (Verdict::Fail, _) => (Severity::Failed, Badge::for_verdict(verdict)),
+            (Verdict::Inconclusive, _) => (Severity::Inconclusive, Badge::for_verdict(verdict)),
+            _ => return None,
+        };
+        Some(Problem {
+            severity,
+            failure: Failure::of_invariant(case, check),
+            finding: Finding::for_check(badge, INVARIANTS_TASK, check, scale),
+        })
+    })
 }
 
 /// The expectations that have passed or do not apply.
@@ -158,12 +247,21 @@ pub(super) fn passed_expectations(case: &Case, scale: Scale) -> Vec<Finding> {
 /// The verdicts on the invariants that are not among the problems.
 pub(super) fn invariants(case: &Case, scale: Scale) -> Vec<Finding> {
     let mut findings = Vec::new();
-    for verdict in [Verdict::KnownFailure, Verdict::Pass, Verdict::NotApplicable] {
+    for verdict in [
+        Verdict::Inconclusive,
+        Verdict::KnownFailure,
+        Verdict::Pass,
+        Verdict::NotApplicable,
+    ] {
         let badge = match verdict {
             Verdict::NotApplicable => Badge::new(StatusClass::Known, "NOT APPLICABLE"),
             _ => Badge::for_verdict(verdict),
         };
         for check in invariants_found(case, verdict) {
+            // Missing evidence is only a problem where it counts.
+            if check.judgement.verdict == Verdict::Inconclusive {
+                continue;
+            }
             // Invariants belong to no task, so a fixed text stands in for the name of one.
             findings.push(Finding::for_check(badge, INVARIANTS_TASK, check, scale));
         }
@@ -196,96 +294,93 @@ impl Finding {
     /// The page's entry for one check (an expectation or an invariant), with the events that are the evidence for its
     /// result.
     fn for_check(badge: Badge, task_name: &str, check: &ExplainedVerdict, scale: Scale) -> Self {
+        let mut samples = Vec::new();
+        for line in &check.evidence {
+            let (time, text) = line.description.clone().unzip();
+            samples.push(Sample {
+                is_last_seen: line.is_last_seen_list,
+                ..Sample::of_event(line.seq, time, text.as_deref().unwrap_or_default())
+            });
+        }
         Self {
+            id: String::new(),
             badge,
             task: task_name.to_owned(),
             name: check.judgement.name.to_string(),
             expected: check.judgement.expected.clone(),
             actual: check.judgement.actual.clone(),
-            evidence: fold_evidence(&check.evidence, scale),
+            evidence: fold_evidence(&samples, scale),
             tails: Vec::new(),
+            samples,
         }
     }
 }
 
-/// Events with the same text become one line with a count.
-fn fold_evidence(lines: &[EvidenceLine], scale: Scale) -> Vec<Evidence> {
-    let mut by_time = Vec::from_iter(lines);
-    by_time.sort_by_key(|line| line.description.as_ref().map(|(time, _)| *time));
+impl Sample {
+    fn of_event(seq: u64, time: Option<Stamp>, text: &str) -> Self {
+        Self {
+            id: format!("e{seq}"),
+            seq: Some(seq),
+            time,
+            text: text.to_owned(),
+            is_last_seen: false,
+        }
+    }
+}
+
+/// Samples with the same text become one line with a count.
+fn fold_evidence(samples: &[Sample], scale: Scale) -> Vec<Evidence> {
+    let mut by_time = Vec::from_iter(samples);
+    by_time.sort_by_key(|sample| sample.time);
 
     let mut folded: Vec<Evidence> = Vec::new();
-    for line in by_time {
-        let evidence = Evidence::new(line, scale);
-        let is_same = |first: &&mut Evidence| first.time.is_some() && first.text == evidence.text;
+    for sample in by_time {
+        let time = sample.time.map(|time| scale.format_time(time));
+        let is_same = |first: &&mut Evidence| first.time.is_some() && first.text == sample.text;
         match folded.iter_mut().find(is_same) {
             Some(first) => {
                 first.repeats += 1;
-                first.until = evidence.time;
+                first.until = time.map(|time| (sample.id.clone(), time));
             }
-            None => folded.push(evidence),
+            None => folded.push(Evidence {
+                id: sample.id.clone(),
+                seq: sample.seq,
+                time,
+                text: sample.text.clone(),
+                is_last_seen: sample.is_last_seen,
+                repeats: 0,
+                until: None,
+            }),
         }
     }
     folded
 }
 
-impl Evidence {
-    /// Prepares an event that a verdict is based on for the page. If the event has no description, the page only shows
-    /// its sequence number.
-    fn new(line: &EvidenceLine, scale: Scale) -> Self {
-        let (time, text) = match &line.description {
-            Some((time, text)) => (Some(scale.format_time(*time)), text.to_string()),
-            None => (None, String::new()),
-        };
-        Self {
-            seq: line.seq,
-            time,
-            text,
-            // If a check of the members cites no events, the last sampled member list is shown instead.
-            is_last_sample: line.is_last_seen_list,
-            repeats: 0,
-            until: None,
-        }
-    }
-}
-
 /// Collects the ends of the logs that may explain why a task's step failed: the task's own output,
-/// the warnings during it, and the output of each kubeadm command in it that did not succeed.
-fn log_tails(run: &RunState, case: &Case, task: &TaskRecord, scale: Scale) -> Vec<LogTail> {
-    let mut tails = Vec::new();
-    if !task.last_lines.is_empty() {
-        tails.push(LogTail {
-            title: "last lines of its output".to_owned(),
-            lines: task.last_lines.clone().into(),
-        });
-    }
-
-    let warnings = warnings_during(run, task, scale);
-    if !warnings.is_empty() {
-        tails.push(LogTail {
-            title: "warnings during this step".to_owned(),
-            lines: warnings,
-        });
-    }
-
-    tails.extend(failed_kubeadm_tails(run, case, task, scale));
-    tails
-}
-
-/// The last lines of each kubeadm command that started during the task and did not succeed.
-fn failed_kubeadm_tails(
+/// the warnings during it, and the output of its `commands`.
+fn log_tails(
     run: &RunState,
-    case: &Case,
     task: &TaskRecord,
+    commands: &[FailedKubeadm<'_>],
     scale: Scale,
 ) -> Vec<LogTail> {
-    let mut tails = Vec::new();
-    for (name, node) in run.cluster.sorted_nodes() {
-        for kubeadm in &node.kubeadm_runs {
-            if !kubeadm.passed() && was_running_at(task, kubeadm.began) {
-                tails.push(kubeadm_tail(kubeadm, case.short_node_name(name), scale));
-            }
-        }
+    let mut tails = vec![
+        LogTail {
+            title: "last lines of its output".to_owned(),
+            lines: task.last_lines.clone().into(),
+        },
+        LogTail {
+            title: "warnings during this step".to_owned(),
+            lines: warnings_during(run, task, scale),
+        },
+    ];
+    for FailedKubeadm { node, run } in commands {
+        tails.push(LogTail {
+            title: format!("last lines of kubeadm {} on {node}", run.command),
+            lines: run.last_lines.to_texts(),
+        });
     }
+    tails.retain(|tail| !tail.lines.is_empty());
     tails
 }
 
@@ -297,17 +392,39 @@ fn warnings_during(run: &RunState, task: &TaskRecord, scale: Scale) -> Vec<Strin
         .collect()
 }
 
-/// The last lines of a kubeadm command, under a title that says when and in which phase it ended.
-fn kubeadm_tail(kubeadm: &KubeadmRun, node: &str, scale: Scale) -> LogTail {
-    let command = &kubeadm.command;
-    let phase = kubeadm.phase().unwrap_or("no phase");
-    let end = match kubeadm.ended {
-        Some(time) => format!("ended at {}", scale.format_time(time)),
-        None => "never ended".to_owned(),
-    };
+struct FailedKubeadm<'a> {
+    node: &'a str,
+    run: &'a KubeadmRun,
+}
 
-    LogTail {
-        title: format!("kubeadm {command} on {node} {end}, in phase {phase}; its last lines"),
-        lines: kubeadm.last_lines.to_texts(),
+impl FailedKubeadm<'_> {
+    /// `None` if it has not ended.
+    fn to_sample(&self) -> Option<Sample> {
+        let Self { node, run } = self;
+        let phase = run.phase().map(|phase| format!(" in phase {phase}"));
+        let text = format!(
+            "kubeadm {} on {node} ended{}",
+            run.command,
+            phase.unwrap_or_default()
+        );
+        Some(Sample::of_event(run.end_seq, Some(run.ended?), &text))
     }
+}
+
+/// The kubeadm commands that started during the task and did not succeed.
+fn list_failed_kubeadms<'a>(
+    run: &'a RunState,
+    case: &Case,
+    task: &TaskRecord,
+) -> Vec<FailedKubeadm<'a>> {
+    let mut commands = Vec::new();
+    for (name, node) in run.clusters().flat_map(|cluster| cluster.sorted_nodes()) {
+        for run in &node.kubeadm_runs {
+            if !run.passed() && was_running_at(task, run.began) {
+                let node = case.short_node_name(name);
+                commands.push(FailedKubeadm { node, run });
+            }
+        }
+    }
+    commands
 }

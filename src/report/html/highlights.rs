@@ -317,14 +317,14 @@ mod tests {
         assert_eq!(
             describe(&cluster),
             [
-                "cp-3 waited 7.0s for the learner slot: cp-2 held it for 1.5s, 5.5s without a learner: etcd's 5 s wait after a promotion, and kubeadm's retry."
+                "cp-3 waited 7.0s for the learner slot: 1.5s while cp-2 held it, 5.5s without a learner: etcd's 5 s wait after a promotion, and kubeadm's retry."
             ]
         );
 
         set_learner(&mut cluster, 1_000, Some(9_000));
         assert_eq!(
             describe(&cluster),
-            ["cp-3 waited 7.0s for the learner slot: cp-2 held it for 7.0s."],
+            ["cp-3 waited 7.0s for the learner slot: 7.0s while cp-2 held it."],
             "it was never free"
         );
     }

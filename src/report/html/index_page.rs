@@ -1,6 +1,7 @@
-//! `index.html`: the cases of a run, each with its verdicts and a link to its page, worst first.
+//! `index.html`: the cases of a run, each with its outcome and a link to its page, worst first.
 
 use std::io;
+use std::path::Path;
 
 use serde::Serialize;
 
@@ -8,7 +9,8 @@ use super::CASE_PAGE_FILE;
 use super::case_outcome::CaseOutcome;
 use super::templates::render_template;
 use crate::account::account_of;
-use joinder_model::event::Verdict;
+use crate::case_files::report_name;
+use crate::case_queries::describe_case_counts;
 use joinder_model::state::{Case, RunState};
 use joinder_system::clock::human_duration;
 
@@ -24,15 +26,11 @@ struct CaseRow<'a> {
     name: &'a str,
     link: String,
     outcome: CaseOutcome,
-    passed: usize,
-    failed: usize,
-    inconclusive: usize,
-    known: usize,
     took: String,
 }
 
 /// Renders the page that lists all cases of a run, the worst first.
-pub(crate) fn render_index(run: &RunState) -> io::Result<Vec<u8>> {
+pub(crate) fn render_index(run_dir: &Path, run: &RunState) -> io::Result<Vec<u8>> {
     let mut cases: Vec<&Case> = run.cases().collect();
     cases.sort_by_key(|case| (case.status(), case.index));
 
@@ -42,9 +40,15 @@ pub(crate) fn render_index(run: &RunState) -> io::Result<Vec<u8>> {
     let end = describe_run_end(run);
 
     let view = IndexView {
-        title: format!("run {run_id}"),
-        sentence: format!("{} of {planned} cases ran; {end}.", cases.len()),
-        cases: cases.into_iter().map(CaseRow::new).collect(),
+        title: format!("Cases: {}", describe_case_counts(run.cases())),
+        sentence: format!(
+            "Run {run_id}: {} of {planned} cases ran; {end}.",
+            cases.len()
+        ),
+        cases: cases
+            .into_iter()
+            .map(|case| CaseRow::new(run_dir, case))
+            .collect(),
     };
     render_template("index.html", &view)
 }
@@ -61,16 +65,13 @@ fn describe_run_end(run: &RunState) -> String {
 }
 
 impl<'a> CaseRow<'a> {
-    fn new(case: &'a Case) -> Self {
+    fn new(run_dir: &Path, case: &'a Case) -> Self {
+        let page = report_name(&run_dir.join(&case.folder), CASE_PAGE_FILE);
         Self {
             name: &case.name,
             // `./` makes any folder name a relative link
-            link: format!("./{}/{CASE_PAGE_FILE}", case.folder),
+            link: format!("./{}/{page}", case.folder),
             outcome: CaseOutcome::new(case, account_of(case).as_ref()),
-            passed: case.count_verdicts(Verdict::Pass),
-            failed: case.count_verdicts(Verdict::Fail),
-            inconclusive: case.count_verdicts(Verdict::Inconclusive),
-            known: case.count_verdicts(Verdict::KnownFailure),
             took: case.duration.map(human_duration).unwrap_or_default(),
         }
     }

@@ -12,7 +12,7 @@ use joinder_system::clock::human_duration;
 const MAX_NORMAL_PUBLISH_TIME: Duration = Duration::from_secs(5);
 const MAX_NAMED_SPANS: usize = 3;
 
-/// The tooltip for one timed part of a join. In these texts, "its" means "the joining node's".
+/// The description of one timed part of a join. In these texts, "its" means "the joining node's".
 pub(super) fn describe_span_kind(kind: SpanKind) -> &'static str {
     match kind {
         SpanKind::Join => "from kubeadm's start to Ready",

@@ -1,22 +1,22 @@
-//! The geometry of the timeline: lanes below each other, with bars and flags on them. Heights are in pixels, horizontal
-//! positions in percent.
+//! The lanes of the timeline. What would overlap in a lane gets a row of its own, so that nothing is hidden.
+
+use std::cmp::Reverse;
+use std::time::Duration;
 
 use serde::Serialize;
 
-use super::time_axis::Scale;
+use super::css_class;
+use super::time_axis::{Position, Scale};
 use joinder_system::clock::{Stamp, human_duration};
 use joinder_system::time_range::TimeRange;
 
-/// The ticks above the lanes, and again below them.
-const AXIS_HEIGHT: u32 = 22;
-pub(super) const TALL_LANE_HEIGHT: u32 = 20;
-pub(super) const LOW_LANE_HEIGHT: u32 = 15;
-pub(super) const LANE_GAP: u32 = 3;
-/// To the right of this position, a flag has its text on its left.
-const RIGHT_EDGE: f64 = 0.9;
+/// The part of the axis that a numbered circle covers on a phone.
+const CIRCLE_WIDTH: f64 = 0.055;
+/// Less cannot be seen at any zoom.
+const MIN_OVERLAP: Duration = Duration::from_millis(1);
 
 /// How the label of a lane looks. Its serialized name is the CSS class.
-#[derive(Clone, Copy, Serialize)]
+#[derive(Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub(super) enum LabelStyle {
     #[serde(rename = "head")]
@@ -27,208 +27,168 @@ pub(super) enum LabelStyle {
 }
 
 #[derive(Serialize)]
-pub(super) struct Label {
-    y: u32,
-    #[serde(rename = "h")]
-    height: u32,
-    text: String,
-    class: LabelStyle,
+pub(super) struct Lane {
+    label: String,
+    style: LabelStyle,
+    row_count: usize,
+    items: Vec<Item>,
 }
 
-#[derive(Serialize)]
-pub(super) struct Bar {
-    x: String,
-    y: u32,
-    width: String,
-    height: u32,
+/// A bar, or a mark for a moment.
+#[derive(Clone, Serialize)]
+pub(super) struct Item {
+    id: String,
     /// CSS classes, separated by spaces.
     class: String,
+    /// What is written on it.
     text: String,
-    /// The smallest zoom level at which the text fits.
-    text_zoom: Option<u32>,
-    /// The tooltip.
-    title: String,
+    /// The label of its lane, after that of the lane's heading.
+    lane: String,
+    description: String,
+    position: Position,
+    /// Empty for a moment.
+    duration: String,
+    row: usize,
+    /// The time in which it takes up its row.
     #[serde(skip)]
-    has_duration: bool,
+    extent: TimeRange,
 }
 
-/// A moment on a lane.
-#[derive(Serialize)]
-pub(super) struct Flag {
-    x: String,
-    y: u32,
-    #[serde(rename = "h")]
-    height: u32,
-    text: String,
-    #[serde(rename = "left")]
-    is_text_on_left: bool,
-    title: String,
-}
-
-/// Bars and flags are added to the lane that was started last.
-#[derive(Serialize)]
+/// Bars and marks are added to the lane that was started last.
 pub(super) struct Lanes {
-    labels: Vec<Label>,
-    bars: Vec<Bar>,
-    flags: Vec<Flag>,
-    #[serde(skip)]
+    started: Vec<Lane>,
     scale: Scale,
-    #[serde(skip)]
-    current: CurrentLane,
-    #[serde(skip)]
-    next_y: u32,
-}
-
-#[derive(Default)]
-struct CurrentLane {
-    top: u32,
-    height: u32,
-    row: u32,
-}
-
-impl CurrentLane {
-    fn top_of_row(&self, row: u32) -> u32 {
-        self.top + row * (self.height + LANE_GAP)
-    }
+    last_heading: String,
+    item_count: usize,
 }
 
 impl Lanes {
     pub(super) fn new(scale: Scale) -> Self {
         Self {
-            labels: Vec::new(),
-            bars: Vec::new(),
-            flags: Vec::new(),
+            started: Vec::new(),
             scale,
-            current: CurrentLane::default(),
-            next_y: AXIS_HEIGHT,
+            last_heading: String::new(),
+            item_count: 0,
         }
     }
 
-    /// The top of the next lane.
-    pub(super) fn next_y(&self) -> u32 {
-        self.next_y
-    }
-
-    pub(super) fn total_height(&self) -> u32 {
-        self.next_y + AXIS_HEIGHT
-    }
-
-    /// A bar without a duration cannot be seen, and does not count.
-    pub(super) fn has_bar_of_class(&self, class: &str) -> bool {
-        self.bars
-            .iter()
-            .filter(|bar| bar.has_duration)
-            .flat_map(|bar| bar.class.split(' '))
-            .any(|bar_class| bar_class == class)
-    }
-
-    pub(super) fn add_space(&mut self, height: u32) {
-        self.next_y += height;
-    }
-
-    /// Starts a new lane below the earlier ones. The following bars and flags go into its first
-    /// row.
-    pub(super) fn start_lane(&mut self, label: &str, style: LabelStyle, height: u32) {
-        let top = self.next_y;
-        self.labels.push(Label {
-            y: top,
-            height,
-            text: label.to_owned(),
-            class: style,
+    /// Starts a new lane below the earlier ones. It is left out if it stays empty, unless others are indented below it.
+    pub(super) fn start_lane(&mut self, label: &str, style: LabelStyle) {
+        if style != LabelStyle::Indented {
+            label.clone_into(&mut self.last_heading);
+        }
+        self.started.push(Lane {
+            label: label.to_owned(),
+            style,
+            row_count: 0,
+            items: Vec::new(),
         });
+    }
 
-        self.current = CurrentLane {
-            top,
-            height,
-            row: 0,
+    pub(super) fn add_bar(&mut self, range: TimeRange, class: &str, text: &str, description: &str) {
+        let bar = Item {
+            text: text.to_owned(),
+            duration: human_duration(range.duration()),
+            ..self.new_item(range, &format!("bar {class}"), description)
         };
-        self.make_room_for_selected_row();
+        self.push(bar);
     }
 
-    /// Puts the following bars into this row of the lane, which grows as needed.
-    pub(super) fn select_row(&mut self, row: u32) {
-        self.current.row = row;
-        self.make_room_for_selected_row();
+    pub(super) fn add_unlabelled_bar(&mut self, range: TimeRange, class: &str, description: &str) {
+        self.add_bar(range, class, "", description);
     }
 
-    /// Makes sure that the next lane starts below the selected row of the current one.
-    fn make_room_for_selected_row(&mut self) {
-        let below_row = self.current.top_of_row(self.current.row + 1);
-        self.next_y = self.next_y.max(below_row);
+    /// Marks a moment. Links can lead to it if it has an `id`.
+    pub(super) fn add_diamond(&mut self, id: Option<&str>, time: Stamp, class: &str, text: &str) {
+        let class = format!("{} {class}", css_class::DIAMOND);
+        let mut mark = self.new_item(TimeRange::new(time, time), &class, text);
+        if let Some(id) = id {
+            id.clone_into(&mut mark.id);
+        }
+        self.push(mark);
     }
 
-    /// Adds a bar to the selected row of the current lane. `class` has its CSS classes, and `text`
-    /// is written on it at the zoom levels at which that fits. The bar's times are appended to
-    /// `tooltip`.
-    pub(super) fn add_bar(&mut self, range: TimeRange, class: &str, text: &str, tooltip: &str) {
-        let scale = self.scale;
-        let title = format!(
-            "{tooltip}\n{} to {} ({})",
-            scale.format_time(range.start),
-            scale.format_time(range.end),
-            human_duration(range.duration())
-        );
+    /// Marks the event of the account that has this number.
+    pub(super) fn add_circle(&mut self, number: usize, time: Stamp, description: &str) {
+        let width = Duration::from_secs_f64(self.scale.length_in_seconds() * CIRCLE_WIDTH);
+        let circle = Item {
+            id: format!("a{number}"),
+            text: number.to_string(),
+            extent: TimeRange::new(time, time.after(width)),
+            ..self.new_item(TimeRange::new(time, time), css_class::CIRCLE, description)
+        };
+        self.push(circle);
+    }
 
-        self.bars.push(Bar {
-            x: scale.x_percent(range.start),
-            y: self.current.top_of_row(self.current.row),
-            width: scale.width_percent(range),
-            height: self.current.height,
+    pub(super) fn has_bar_of_class(&self, class: &str) -> bool {
+        let items = self.started.iter().flat_map(|lane| &lane.items);
+        items
+            .flat_map(|item| item.class.split(' '))
+            .any(|own| own == class)
+    }
+
+    /// The lanes, and all their items in the order of time.
+    pub(super) fn finish(mut self) -> (Vec<Lane>, Vec<Item>) {
+        self.started
+            .retain(|lane| !lane.items.is_empty() || lane.style == LabelStyle::Node);
+
+        let mut all_items = Vec::new();
+        for lane in &mut self.started {
+            lane.assign_rows();
+            all_items.extend_from_slice(&lane.items);
+            // Short bars are drawn wider than they are, and must lie on top of their neighbours.
+            lane.items
+                .sort_by_key(|item| Reverse(item.extent.duration()));
+        }
+        all_items.sort_by_key(|item| item.extent.start.mono);
+        (self.started, all_items)
+    }
+
+    fn new_item(&mut self, range: TimeRange, class: &str, description: &str) -> Item {
+        self.item_count += 1;
+        let lane = match self.started.last() {
+            Some(lane) if lane.style == LabelStyle::Indented => {
+                format!("{}, {}", self.last_heading, lane.label)
+            }
+            _ => self.last_heading.clone(),
+        };
+        Item {
+            id: format!("b{}", self.item_count),
             class: class.to_owned(),
-            text: text.to_owned(),
-            text_zoom: scale.zoom_to_fit(text, range),
-            title,
-            has_duration: !range.duration().is_zero(),
-        });
+            text: String::new(),
+            lane,
+            description: description.to_owned(),
+            position: self.scale.position(range),
+            duration: String::new(),
+            row: 0,
+            extent: range,
+        }
     }
 
-    pub(super) fn add_unlabelled_bar(&mut self, range: TimeRange, class: &str, tooltip: &str) {
-        self.add_bar(range, class, "", tooltip);
-    }
-
-    /// Marks a moment on the current lane with a short text.
-    pub(super) fn add_flag(&mut self, time: Stamp, text: &str, tooltip: String) {
-        self.flags.push(Flag {
-            x: self.scale.x_percent(time),
-            y: self.current.top,
-            height: self.current.height,
-            text: text.to_owned(),
-            is_text_on_left: self.scale.position(time) > RIGHT_EDGE,
-            title: tooltip,
-        });
+    fn push(&mut self, item: Item) {
+        if let Some(lane) = self.started.last_mut() {
+            lane.items.push(item);
+        }
     }
 }
 
-/// Spreads time ranges over rows so that those in one row do not overlap, and returns the row of
-/// each. A range goes into the first row that is free at its start.
-pub(super) fn assign_rows(ranges: impl Iterator<Item = TimeRange>) -> Vec<u32> {
-    let mut rows = OccupiedRows::default();
-    let mut assigned_rows = Vec::new();
-    for range in ranges {
-        let row = rows.occupy_first_free(range);
-        assigned_rows.push(u32::try_from(row).unwrap_or(0));
-    }
-    assigned_rows
-}
+impl Lane {
+    /// Puts each item into the first row that is free at its start.
+    fn assign_rows(&mut self) {
+        self.items.sort_by_key(|item| item.extent.start.mono);
 
-#[derive(Default)]
-struct OccupiedRows {
-    /// For each row, the end of the last range in it.
-    row_ends: Vec<Stamp>,
-}
-
-impl OccupiedRows {
-    /// Puts `range` into the first row that is free at its start, and returns that row's index.
-    fn occupy_first_free(&mut self, range: TimeRange) -> usize {
-        for (row, end) in self.row_ends.iter_mut().enumerate() {
-            if *end <= range.start {
-                *end = range.end;
-                return row;
+        let mut row_ends: Vec<Stamp> = Vec::new();
+        for item in &mut self.items {
+            let TimeRange { start, end } = item.extent;
+            let is_free = |row_end: &Stamp| row_end.since(start) < MIN_OVERLAP;
+            if let Some(row) = row_ends.iter().position(is_free) {
+                item.row = row;
+                row_ends[row] = end;
+            } else {
+                item.row = row_ends.len();
+                row_ends.push(end);
             }
         }
-
-        let new_row = self.row_ends.len();
-        self.row_ends.push(range.end);
-        new_row
+        self.row_count = row_ends.len().max(1);
     }
 }

@@ -1,6 +1,7 @@
 //! The links from the page of a failed case to the logs next to it.
 
 use std::fmt::Write as _;
+use std::path::Path;
 
 use serde::Serialize;
 
@@ -15,19 +16,26 @@ pub(super) struct LogLink {
     text: String,
     /// Relative to the page.
     url: String,
+    #[serde(skip)]
+    path: String,
 }
 
 impl LogLink {
     fn new(text: String, path: &str) -> Self {
+        // A record is not trusted, so no name in it may lead out of the directory.
+        let parts: Vec<&str> = path.split('/').filter(|part| *part != "..").collect();
+        let path = parts.join("/");
         Self {
             text,
-            url: encode_path(path),
+            url: encode_path(&path),
+            path,
         }
     }
 }
 
-/// The output of the failed task, the logs that the account quotes, and the directory of each node.
-pub(super) fn list_log_links(case: &Case) -> Vec<LogLink> {
+/// The output of the failed task, the logs that the account quotes, and the directory of each node. A record may have been
+/// copied without them, so only those in `case_dir` are listed.
+pub(super) fn list_log_links(case_dir: &Path, case: &Case) -> Vec<LogLink> {
     let mut links = Vec::new();
     if let Some(task) = list_failures(case).first().and_then(|failure| failure.task) {
         let (index, name) = (task.plan.index, &task.plan.name);
@@ -56,14 +64,14 @@ pub(super) fn list_log_links(case: &Case) -> Vec<LogLink> {
         let text = format!("all of {}", case.short_node_name(node));
         links.push(LogLink::new(text, &format!("{LOGS_DIRECTORY}/{node}/")));
     }
+    links.retain(|link| case_dir.join(&link.path).exists());
     links
 }
 
-/// A record is not trusted, so no name in it may add a scheme or a query, or lead out of the directory.
+/// No name in a record may add a scheme or a query.
 fn encode_path(path: &str) -> String {
     let mut url = String::new();
-    let parts: Vec<&str> = path.split('/').filter(|part| *part != "..").collect();
-    for byte in parts.join("/").bytes() {
+    for byte in path.bytes() {
         if byte.is_ascii_alphanumeric() || b"-_./".contains(&byte) {
             url.push(char::from(byte));
         } else {

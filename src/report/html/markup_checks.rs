@@ -1,11 +1,18 @@
 //! For tests: checks that a page is well formed, and that no text from outside has become markup.
 
+use std::collections::BTreeSet;
+
 /// Elements and attributes that the templates use.
 const ELEMENTS: &str = "html head meta title style body a header p h1 h2 h3 dl div dt dd code main section article span ul ol li details summary pre \
-    table thead tbody tr th td time fieldset legend label input svg defs pattern rect circle g line text path polyline figure figcaption b small strong footer";
-const ATTRIBUTES: &str = "lang charset http-equiv content name href class title tabindex role aria-label aria-labelledby aria-hidden scope id open \
-    type value checked style x y width height d points viewBox preserveAspectRatio overflow y1 y2 x1 x2 cx cy r patternUnits patternTransform text-anchor";
-const ELEMENTS_WITHOUT_END_TAG: [&str; 2] = ["meta", "input"];
+    table thead tbody tr th td time button output data svg g polyline figure figcaption b small footer";
+const ATTRIBUTES: &str = "lang charset http-equiv content name href class title tabindex role aria-label aria-labelledby aria-hidden scope id \
+    type value hidden style data-start data-end data-length data-needs-script points viewBox preserveAspectRatio";
+const ELEMENTS_WITHOUT_END_TAG: [&str; 1] = ["meta"];
+const OWN_SCRIPT: &str = concat!(
+    "<script type=\"module\">",
+    include_str!("timeline.js"),
+    "</script>"
+);
 
 struct Tag<'a> {
     name: &'a str,
@@ -21,11 +28,13 @@ enum TagKind {
 
 /// Asserts that a page is well formed, and that no text from outside has become markup in it.
 pub(super) fn assert_safe_page(html: &str) {
+    let html = &html.replacen(OWN_SCRIPT, "", 1);
     let tags = parse_tags(html);
     for tag in &tags {
         assert_known_tag(tag);
     }
     assert_properly_nested(&tags);
+    assert_links_have_targets(&tags);
     assert_loads_nothing(html);
     assert!(
         html.chars().all(|c| c == '\n' || !c.is_control()),
@@ -44,6 +53,23 @@ fn assert_properly_nested(tags: &[Tag<'_>]) {
         }
     }
     assert!(open_elements.is_empty(), "not closed: {open_elements:?}");
+}
+
+/// A link to a view of the timeline is followed by the script.
+fn assert_links_have_targets(tags: &[Tag<'_>]) {
+    let attributes = || tags.iter().flat_map(|tag| &tag.attributes);
+    let mut ids = BTreeSet::new();
+    for (_, id) in attributes().filter(|(name, _)| *name == "id") {
+        assert!(ids.insert(*id), "two elements are {id}");
+    }
+    for (_, link) in attributes().filter(|(name, _)| *name == "href") {
+        if let Some(id) = link.strip_prefix('#') {
+            assert!(
+                ids.contains(id) || id.starts_with("view="),
+                "{link} is dead"
+            );
+        }
+    }
 }
 
 /// Asserts that a page forbids the browser to load anything, and that its style sheet does not try to.

@@ -3,8 +3,8 @@
 //! `case_page` gathers the data of a page from the files next to it, so that the templates contain no logic; `templates` fills them in.
 //! Text from files and nodes is escaped by the template engine.
 //!
-//! The report page has no script. It shows text from nodes and logs, so nothing in it may run; zooming uses radio buttons and
-//! CSS.
+//! The page shows text from nodes and logs, so it may load nothing, and run nothing but `timeline.js`. That only zooms: the page is
+//! complete without it.
 
 mod badge;
 mod case_outcome;

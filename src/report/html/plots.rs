@@ -7,19 +7,15 @@ use std::time::Duration;
 use serde::Serialize;
 
 use super::time_axis::Scale;
-use joinder_model::state::{Case, ClusterState, Measure, MeasuredSeries};
-use joinder_system::clock::Stamp;
-use joinder_system::size::human_size;
+use crate::resolution::{Point, Resolution};
+use joinder_model::state::{Case, ClusterState, Measure, MeasuredSeries, RunState};
 
-/// The size of a plot's coordinate system.
-const PLOT_WIDTH: f64 = 1_000.0;
-const PLOT_HEIGHT: f64 = 100.0;
-/// The top of a plot, relative to its highest value.
-const HEADROOM: f64 = 1.05;
-
-const POINTS_PER_PLOT: usize = 10_000;
-const MIN_POINTS_PER_LINE: usize = 40;
-const MAX_POINTS_PER_LINE: usize = 300;
+/// The more lines a plot has, the coarser each is, to keep the page small.
+const INTERVALS_PER_PLOT: u32 = 2_000;
+const MIN_INTERVALS_PER_LINE: u32 = 40;
+const MAX_INTERVALS_PER_LINE: u32 = 300;
+/// Values have two decimals. An axis needs a length even if all of them are zero.
+const SMALLEST_VALUE: f64 = 0.01;
 
 /// A line is interrupted after this many of its usual intervals without a point.
 const INTERVALS_PER_INTERRUPTION: u32 = 4;
@@ -33,8 +29,8 @@ const MAIN_COMPONENTS: [&str; 4] = ["etcd", "kube-apiserver", "kubelet", "node"]
 #[derive(Serialize)]
 pub(super) struct Plot {
     component: String,
-    #[serde(rename = "figure")]
     title: &'static str,
+    unit: &'static str,
     /// The value at its upper edge.
     top: String,
     lines: Vec<PlotLine>,
@@ -44,16 +40,9 @@ pub(super) struct Plot {
 struct PlotLine {
     node: String,
     class: String,
-    /// Lists of coordinates; between two of them, nothing was recorded.
-    #[serde(rename = "pieces")]
-    segments: Vec<String>,
+    /// Lists of seconds and values; between two of them, nothing was recorded.
+    pieces: Vec<String>,
     peak: String,
-}
-
-#[derive(Clone, Copy)]
-struct Point {
-    time: Stamp,
-    value: f64,
 }
 
 /// What a plot shows. Plots are sorted by these fields.
@@ -84,20 +73,26 @@ struct NodeSeries<'a> {
 
 /// The plots of resource use: one for each component and metric, such as etcd's memory, with a line
 /// for each node. The components that matter most to a join come first.
-pub(super) fn plots(cluster: &ClusterState, case: &Case, scale: Scale) -> Vec<Plot> {
-    group_series_by_plot(cluster, case)
+pub(super) fn plots(run: &RunState, case: &Case, scale: Scale) -> Vec<Plot> {
+    let resolution = Resolution::for_case(case, scale.end());
+    group_series_by_plot(run, case)
         .into_iter()
-        .map(|(key, series)| Plot::new(key.component, key.measure, &series, scale))
+        .map(|(key, series)| Plot::new(&key, &series, &resolution, scale))
         .collect()
 }
 
-/// Collects what was measured on all nodes, grouped by component and metric.
+/// Collects what was measured on the nodes of all clusters, grouped by component and metric.
 fn group_series_by_plot<'a>(
-    cluster: &'a ClusterState,
+    run: &'a RunState,
     case: &Case,
 ) -> BTreeMap<PlotKey<'a>, Vec<NodeSeries<'a>>> {
+    let nodes = run.clusters().flat_map(|cluster| {
+        let nodes = cluster.sorted_nodes().into_iter();
+        nodes.map(move |(node, _state)| (cluster, node))
+    });
+
     let mut series_by_plot: BTreeMap<PlotKey<'_>, Vec<NodeSeries<'_>>> = BTreeMap::new();
-    for (node_index, (node, _state)) in cluster.sorted_nodes().into_iter().enumerate() {
+    for (node_index, (cluster, node)) in nodes.enumerate() {
         for measured in cluster.measurements.over_time(node) {
             if !is_plotted(cluster, node, &measured) {
                 continue;
@@ -114,22 +109,14 @@ fn group_series_by_plot<'a>(
     series_by_plot
 }
 
-/// The measured values in the unit in which they are plotted.
-fn to_points(series: &MeasuredSeries<'_>, max_points: usize) -> Vec<Point> {
-    let mut points = Vec::new();
-    for (time, recorded_value) in series.points(max_points) {
-        let value = to_display_unit(series.measure, recorded_value);
-        points.push(Point { time, value });
-    }
-    points
-}
-
 /// Whether a series that was measured on `node` gets a line in a plot.
 fn is_plotted(cluster: &ClusterState, node: &str, series: &MeasuredSeries<'_>) -> bool {
     match series.measure {
         Measure::PeakMemory => false,
-        // The kubelet evicts by the working set, so resident memory is only a substitute for it.
-        Measure::Rss => !has_working_set(cluster, node, series.component),
+        // The kubelet evicts by the working set, so resident memory is only a substitute for it. The summary names that of etcd.
+        Measure::Rss => {
+            series.component == "etcd" || !has_working_set(cluster, node, series.component)
+        }
         _ => true,
     }
 }
@@ -150,48 +137,45 @@ fn component_rank(component: &str) -> usize {
 
 impl Plot {
     /// Draws one metric of a component, with a line for each node.
-    fn new(component: &str, measure: Measure, all_series: &[NodeSeries<'_>], scale: Scale) -> Self {
-        let max_points = max_points_per_line(all_series.len());
-        let points_by_line: Vec<Vec<Point>> = all_series
-            .iter()
-            .map(|series| to_points(&series.measured, max_points))
-            .collect();
-        let axis_top = choose_axis_top(&points_by_line);
+    fn new(
+        key: &PlotKey<'_>,
+        all_series: &[NodeSeries<'_>],
+        resolution: &Resolution,
+        scale: Scale,
+    ) -> Self {
+        let (unit, unit_size) = unit_of(key.measure);
+        let line_count = u32::try_from(all_series.len()).unwrap_or(u32::MAX);
+        let interval_count =
+            (INTERVALS_PER_PLOT / line_count).clamp(MIN_INTERVALS_PER_LINE, MAX_INTERVALS_PER_LINE);
 
+        let mut top = SMALLEST_VALUE;
         let mut lines = Vec::new();
-        for (series, points) in all_series.iter().zip(&points_by_line) {
+        for series in all_series {
+            let mut points = series.measured.points();
+            for (_, value) in &mut points {
+                *value /= unit_size;
+            }
+            let peak = points.iter().map(|(_, value)| *value).fold(0.0, f64::max);
+            top = top.max(peak);
+
+            let pieces = split_at_interruptions(&points)
+                .map(|piece| format_points(&resolution.thin_out(piece, interval_count), scale));
             lines.push(PlotLine {
                 node: series.node_name.to_owned(),
                 class: series.colour_class(),
-                segments: line_segments(points, axis_top, scale),
-                peak: format_value(measure, highest_value(points)),
+                pieces: pieces.collect(),
+                peak: format!("{peak:.2}"),
             });
         }
 
         Self {
-            component: component.to_owned(),
-            title: measure_title(measure),
-            top: format_value(measure, axis_top),
+            component: key.component.to_owned(),
+            title: measure_title(key.measure),
+            unit,
+            top: format!("{top:.2}"),
             lines,
         }
     }
-}
-
-/// The value at the upper edge of a plot, slightly above its highest one.
-fn choose_axis_top(points_by_line: &[Vec<Point>]) -> f64 {
-    let peak = highest_value(&points_by_line.concat());
-    // The axis needs a positive length even if all values are zero.
-    if peak > 0.0 { peak * HEADROOM } else { 1.0 }
-}
-
-fn highest_value(points: &[Point]) -> f64 {
-    points.iter().map(|point| point.value).fold(0.0, f64::max)
-}
-
-/// The more lines a plot has, the fewer points each gets, to keep the page small.
-fn max_points_per_line(line_count: usize) -> usize {
-    let even_share = POINTS_PER_PLOT / line_count.max(1);
-    even_share.clamp(MIN_POINTS_PER_LINE, MAX_POINTS_PER_LINE)
 }
 
 impl NodeSeries<'_> {
@@ -204,46 +188,43 @@ impl NodeSeries<'_> {
     }
 }
 
-/// Splits a line wherever samples are missing for unusually long, and returns the SVG coordinates
-/// of each piece. `top` is the value at the plot's upper edge.
-fn line_segments(points: &[Point], top: f64, scale: Scale) -> Vec<String> {
+/// Splits a line wherever samples are missing for unusually long.
+fn split_at_interruptions(points: &[Point]) -> impl Iterator<Item = &[Point]> {
     let unusual_pause = median_interval(points) * INTERVALS_PER_INTERRUPTION;
     let interruption = unusual_pause.max(MIN_INTERRUPTION);
-    points
-        .chunk_by(|point, next| next.time.since(point.time) < interruption)
-        .map(|segment| format_coordinates(segment, top, scale))
-        .collect()
+    points.chunk_by(move |(time, _), (next_time, _)| next_time.since(*time) < interruption)
 }
 
 /// The usual time between two neighbouring points; zero if there are fewer than two points.
 fn median_interval(points: &[Point]) -> Duration {
     let mut intervals = Vec::new();
-    for (point, next) in points.iter().zip(points.iter().skip(1)) {
-        intervals.push(next.time.since(point.time));
+    for [(time, _), (next_time, _)] in points.array_windows() {
+        intervals.push(next_time.since(*time));
     }
-    intervals.sort();
+    intervals.sort_unstable();
 
     let middle = intervals.len() / 2;
     intervals.get(middle).copied().unwrap_or_default()
 }
 
-/// The `points` attribute of an SVG polyline. `top` is the value at the plot's upper edge, where y
-/// is 0.
-fn format_coordinates(points: &[Point], top: f64, scale: Scale) -> String {
+/// The `points` attribute of an SVG polyline.
+fn format_points(points: &[Point], scale: Scale) -> String {
     let mut text = String::new();
-    for point in points {
-        let x = scale.position(point.time) * PLOT_WIDTH;
-        let y = PLOT_HEIGHT - point.value / top * PLOT_HEIGHT;
-        let _ = write!(text, "{x:.1},{y:.1} ");
+    for (time, value) in points {
+        let _ = write!(text, "{:.2},{value:.2} ", scale.seconds_since_start(*time));
     }
     text
 }
 
-/// Times are recorded in microseconds, and plotted in seconds.
-fn to_display_unit(measure: Measure, value: f64) -> f64 {
+/// Its name, and its size in what is recorded: bytes or microseconds.
+fn unit_of(measure: Measure) -> (&'static str, f64) {
     match measure {
-        Measure::Cpu | Measure::FsyncP99 => value / 1e6,
-        _ => value,
+        Measure::Cpu => ("CPUs", 1e6),
+        Measure::FsyncP99 => ("ms", 1e3),
+        Measure::PeerBytes => ("KiB/s", 1_024.0),
+        Measure::WorkingSet | Measure::Rss | Measure::PeakMemory | Measure::DbSize => {
+            ("MiB", 1_024.0 * 1_024.0)
+        }
     }
 }
 
@@ -251,29 +232,11 @@ fn measure_title(measure: Measure) -> &'static str {
     match measure {
         Measure::Cpu => "CPUs in use",
         Measure::WorkingSet => "memory (working set)",
-        Measure::Rss | Measure::PeakMemory => "memory (resident)",
+        Measure::Rss | Measure::PeakMemory => "memory (RSS)",
         Measure::PeerBytes => "peer traffic, sent and received",
         Measure::DbSize => "database size",
         Measure::FsyncP99 => "WAL fsync, 99th percentile",
     }
-}
-
-fn format_value(measure: Measure, value: f64) -> String {
-    match measure {
-        Measure::Cpu => format!("{value:.2} CPUs"),
-        Measure::PeerBytes => format!("{}/s", human_size(whole_bytes(value))),
-        Measure::FsyncP99 => format!("{:.1} ms", value * 1_000.0),
-        _ => human_size(whole_bytes(value)),
-    }
-}
-
-#[expect(
-    clippy::cast_possible_truncation,
-    clippy::cast_sign_loss,
-    reason = "sizes are not negative, and a fraction of a byte is not shown"
-)]
-fn whole_bytes(value: f64) -> u64 {
-    value as u64
 }
 
 #[cfg(test)]
@@ -284,17 +247,9 @@ mod tests {
     fn count_segments(seconds: &[u64]) -> usize {
         let points: Vec<Point> = seconds
             .iter()
-            .map(|second| Point {
-                time: fixture_time(second * 1_000),
-                value: 1.0,
-            })
+            .map(|second| (fixture_time(second * 1_000), 1.0))
             .collect();
-        line_segments(
-            &points,
-            1.0,
-            Scale::new(fixture_time(0), fixture_time(100_000)),
-        )
-        .len()
+        split_at_interruptions(&points).count()
     }
 
     #[test]

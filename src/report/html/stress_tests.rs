@@ -1,5 +1,6 @@
 //! Tests with an hour of events, and with events whose timestamps make no sense.
 
+use std::path::Path;
 use std::time::Duration;
 
 use fastrand::Rng;
@@ -108,7 +109,7 @@ fn an_hour_takes_a_few_megabytes_and_gives_a_small_page() {
     assert!(size < 24 << 20, "{size} characters");
 
     let case = run.cases().last().expect("a case");
-    let html = render_page(&run, case).expect("rendered");
+    let html = render_page(Path::new(""), &run, case).expect("rendered");
     assert!(
         (50_000..1_500_000).contains(&html.len()),
         "{} bytes",
@@ -235,7 +236,7 @@ fn times_that_jump_give_a_page_and_a_trace_all_the_same() {
 
     let run = final_state(&fixture);
     let case = run.cases().last().expect("a case");
-    let html = render_page(&run, case).expect("rendered");
+    let html = render_page(Path::new(""), &run, case).expect("rendered");
 
     assert!(html.len() < 5_000_000, "{} bytes", html.len());
     trace::tests::assert_valid(&render_trace(&run, case));

@@ -2,9 +2,11 @@
 
 use std::io;
 
+use base64::prelude::{BASE64_STANDARD, Engine as _};
 use minijinja::value::{Serde, Value};
 use minijinja::{AutoEscape, Environment, UndefinedBehavior};
 use serde::Serialize;
+use sha2::{Digest as _, Sha256};
 
 use joinder_model::text::style::make_printable;
 
@@ -17,6 +19,7 @@ const TEMPLATES: [(&str, &str); 7] = [
     ("plots.html", include_str!("plots.html")),
     ("style.css", include_str!("style.css")),
 ];
+const SCRIPT: &str = include_str!("timeline.js");
 
 /// Fills in the template of this name with `data`. It only fails if the two do not match, which is
 /// a bug in joinder.
@@ -46,6 +49,11 @@ fn template_environment() -> Result<Environment<'static>, minijinja::Error> {
     environment.set_formatter(|output, state, value| {
         minijinja::escape_formatter(output, state, &make_value_printable(value))
     });
+
+    // The content security policy lets only the script with this hash run.
+    let script_hash = BASE64_STANDARD.encode(Sha256::digest(SCRIPT));
+    environment.add_global("script", Value::from_safe_string(SCRIPT.into()));
+    environment.add_global("script_hash", Value::from_safe_string(script_hash));
 
     environment.add_filter("split_at_code", split_at_code);
     environment.add_filter("seconds", |seconds: f64| format!("{seconds:.1}s"));

@@ -1,5 +1,6 @@
 //! Tests of the pages: their text, valid HTML, and that no text from outside is interpreted.
 
+use std::path::Path;
 use std::time::Duration;
 
 use serde_json::Value;
@@ -10,8 +11,8 @@ use super::markup_checks::assert_safe_page;
 use super::{render_index, render_page};
 use joinder_model::event::{
     CallKind, CallOutcome, ClientCall, EtcdMetrics, EtcdSample, Event, EventRecord, FaultStatus,
-    KubeadmCall, MemberId, MemberMilestone, MemberStatus, OldFaultIntent, Outcome, ResourceUsage,
-    SpanKind, Verdict,
+    INVARIANTS_TASK, INVARIANTS_TASK_INDEX, Judgement, KubeadmCall, MemberId, MemberMilestone,
+    MemberStatus, OldFaultIntent, Outcome, ResourceUsage, SpanKind, Verdict,
 };
 use joinder_model::state::fixture::{
     RunFixture, final_state, fixture_time, make_judgement, node_name,
@@ -19,12 +20,14 @@ use joinder_model::state::fixture::{
 use joinder_system::clock::Stamp;
 
 const COMPONENTS: [&str; 4] = ["node", "etcd", "kube-apiserver", "kubelet"];
+const NO_DIRECTORY: &str = "/no/such/directory";
 const CALL_DURATION: Duration = Duration::from_millis(20);
 
 fn page_of(fixture: &RunFixture) -> String {
     let run = final_state(fixture);
     let case = run.cases().last().expect("a case");
-    String::from_utf8(render_page(&run, case).expect("rendered")).expect("UTF-8")
+    String::from_utf8(render_page(Path::new(NO_DIRECTORY), &run, case).expect("rendered"))
+        .expect("UTF-8")
 }
 
 /// Text as the templates escape it.
@@ -197,7 +200,7 @@ fn the_data_of_pages() {
     ] {
         let run = final_state(&fixture);
         let case = run.cases().last().expect("a case");
-        let view = PageView::new(&run, case);
+        let view = PageView::new(Path::new(NO_DIRECTORY), &run, case);
 
         let mut data = serde_json::to_value(&view).expect("JSON");
         condense_timeline(&mut data["timeline"]);
@@ -209,19 +212,25 @@ fn the_data_of_pages() {
     }
 }
 
-/// Shortens a timeline's JSON for a snapshot: each bar becomes one line, and the axes, which have
-/// their own test, are dropped.
+/// Shortens a timeline's JSON for a snapshot: each item becomes one line, and the lanes, which have the same items, their labels.
 fn condense_timeline(timeline: &mut Value) {
-    for bar in items_mut(&mut timeline["bars"]) {
-        let x = bar["x"].as_str().expect("a text");
-        let width = bar["width"].as_str().expect("a text");
-        *bar = format!(
-            "{:>4} {x:>7} {width:>7} {} {}",
-            bar["y"], bar["class"], bar["text"]
-        )
-        .into();
+    for item in items_mut(&mut timeline["items"]) {
+        let position = &item["position"];
+        let fields = [
+            &position["start"],
+            &position["end"],
+            &item["lane"],
+            &item["class"],
+            &item["description"],
+        ];
+        *item = fields
+            .map(|text| text.as_str().expect("a text"))
+            .join(" | ")
+            .into();
     }
-    timeline["scales"] = Value::Null;
+    for lane in items_mut(&mut timeline["lanes"]) {
+        *lane = lane["label"].take();
+    }
     timeline["bands"] = Value::Null;
 }
 
@@ -280,6 +289,39 @@ fn a_page_is_well_formed_and_holds_every_verdict() {
                 assert!(html.contains(&escaped(text)), "{text}");
             }
         }
+    }
+}
+
+#[test]
+fn a_log_is_only_linked_if_it_is_there() {
+    let run = final_state(&measured());
+    let dir = tempfile::tempdir().expect("a folder");
+    let has_link = || {
+        let page = render_page(dir.path(), &run, &run.finished_cases[0]).expect("rendered");
+        String::from_utf8_lossy(&page).contains(r#"href="task-02-join-log.txt""#)
+    };
+
+    assert!(!has_link());
+    std::fs::write(dir.path().join("task-02-join-log.txt"), "").expect("written");
+    assert!(has_link());
+}
+
+#[test]
+fn a_violation_before_a_kill_is_in_the_header() {
+    for unenforced in [None, Some(Verdict::Fail)] {
+        let mut fixture = RunFixture::joining();
+        let verdict = unenforced.map_or(Verdict::Fail, |_| Verdict::NotApplicable);
+        let judgement = Judgement {
+            unenforced,
+            ..make_judgement("I2 same-list", verdict, "two lists", &[])
+        };
+        fixture.publish_judgement(INVARIANTS_TASK_INDEX, INVARIANTS_TASK, judgement);
+
+        let page = page_of(&fixture);
+
+        let (header, _) = page.split_once("</header>").expect("a header");
+        assert!(header.contains("same-list"), "{header}");
+        assert_safe_page(&page);
     }
 }
 
@@ -357,7 +399,8 @@ fn hostile_text_is_text_wherever_it_comes_from() {
 fn several_cases_have_a_list_the_worst_first() {
     let run = final_state(&RunFixture::matrix());
 
-    let html = String::from_utf8(render_index(&run).expect("rendered")).expect("UTF-8");
+    let html = String::from_utf8(render_index(Path::new(NO_DIRECTORY), &run).expect("rendered"))
+        .expect("UTF-8");
 
     assert_safe_page(&html);
     let positions = ["02-case", "03-case", "01-case"].map(|case| html.find(case).expect("listed"));

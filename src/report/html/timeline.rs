@@ -1,23 +1,20 @@
 //! The lanes of a case on one time axis: its tasks, the marks for its failure, and the legend. `cluster_lanes.rs` draws the others.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use serde::Serialize;
 
-use super::badge::StatusClass;
 use super::cluster_lanes::ClusterPainter;
 use super::css_class;
-use super::lanes::{LANE_GAP, LOW_LANE_HEIGHT, LabelStyle, Lanes, TALL_LANE_HEIGHT, assign_rows};
-use super::time_axis::{Scale, ZOOM_LEVELS};
-use crate::case_queries::{all_verdicts, has_step_passed};
-use joinder_model::event::{Judgement, Verdict};
-use joinder_model::state::{Case, ClusterState, ExplainedVerdict, RunState, TaskRecord};
+use super::findings::Failures;
+use super::lanes::{Item, LabelStyle, Lane, Lanes};
+use super::time_axis::{Position, Scale};
+use crate::case_queries::has_step_passed;
+use crate::periods::{join_spans, learner_period, span_range};
+use joinder_model::state::{Case, ClusterState, RunState, TaskRecord};
 use joinder_model::text::Account;
-use joinder_system::clock::Stamp;
 use joinder_system::time_range::TimeRange;
-
-/// In place of a zoom level, for a text that fits at none of them.
-const NO_ZOOM_FITS: u32 = 0;
 
 /// Explains the bars during which a new member waited for etcd's publish timeout (docs/findings/etcd-publish-timeout.md).
 const PUBLISH_TIMEOUT_EXPLANATION: &str = "publish timeout: a new etcd member serves clients only after it has seen its own name published. After etcd has \
@@ -25,7 +22,7 @@ const PUBLISH_TIMEOUT_EXPLANATION: &str = "publish timeout: a new etcd member se
     and its metrics work, but clients wait, and kube-apiserver on the same node cannot start.";
 
 /// CSS classes of bars, and what they mean.
-const LEGEND: [(&str, &str); 25] = [
+const LEGEND: [(&str, &str); 26] = [
     (css_class::FAULT_WAITING, "fault waiting for its trigger"),
     (css_class::FAULT_ACTIVE, "fault active"),
     (css_class::NO_LEADER, "no leader"),
@@ -44,7 +41,7 @@ const LEGEND: [(&str, &str); 25] = [
         css_class::WAITING_FOR_LEARNER_SLOT,
         "waiting for the learner slot",
     ),
-    (css_class::MEMBER_ADDED, "added, not started"),
+    (css_class::MEMBER_ADDED, "learner, not started"),
     (css_class::MEMBER_LEARNER, "learner"),
     (css_class::MEMBER_VOTER, "voter"),
     (
@@ -57,6 +54,7 @@ const LEGEND: [(&str, &str); 25] = [
     (css_class::JOIN_SPAN_SLOT_WAIT, "span: slot-wait"),
     (css_class::CALLS_SUCCEED, "calls succeed"),
     (css_class::NO_CALL_SUCCEEDS, "no call succeeds"),
+    (css_class::NO_CALL_ENDS, "no call ends"),
     (css_class::CALL_FAILED, "call failed"),
     (css_class::STALE_ANSWERS, "stale lists"),
     (css_class::CALL_RESULT_UNKNOWN, "call with unknown result"),
@@ -65,15 +63,15 @@ const LEGEND: [(&str, &str); 25] = [
 /// The serialized names are those that `timeline.html` reads.
 #[derive(Serialize)]
 pub(super) struct Timeline {
-    height: u32,
-    #[serde(flatten)]
-    lanes: Lanes,
-    events: Vec<EventMark>,
-    events_y: u32,
-    marks: Vec<EvidenceMark>,
-    marks_y: u32,
-    #[serde(rename = "scales")]
-    ticks_by_zoom: [(u32, Vec<(String, String)>); ZOOM_LEVELS.len()],
+    /// In seconds.
+    length: f64,
+    lanes: Vec<Lane>,
+    /// Those of all lanes, the earliest first.
+    items: Vec<Item>,
+    /// The tasks, as a background.
+    bands: Vec<Position>,
+    /// From the first join to the last.
+    joins: Option<Position>,
     /// Only the classes that occur.
     legend: Vec<(&'static str, &'static str)>,
     #[serde(rename = "explains")]
@@ -92,41 +90,31 @@ impl Timeline {
         run: &RunState,
         case: &Case,
         account: Option<&Account>,
+        failures: &Failures,
         scale: Scale,
     ) -> Self {
         let mut lanes = Lanes::new(scale);
         draw_tasks(&mut lanes, case, scale);
-
-        // Leave empty lanes, into which the HTML template draws the marks.
-        let events = place_account_events(case, account, scale);
-        let events_y = lanes.next_y();
-        if !events.is_empty() {
-            lanes.start_lane("before the failure", LabelStyle::Heading, LOW_LANE_HEIGHT);
-        }
-        let marks = evidence_marks(case, scale);
-        let marks_y = lanes.next_y();
-        if !marks.is_empty() {
-            lanes.start_lane("evidence", LabelStyle::Heading, LOW_LANE_HEIGHT);
-        }
-
+        draw_account_events(&mut lanes, case, account);
+        draw_evidence(&mut lanes, failures);
         for cluster in run.clusters() {
             ClusterPainter::new(&mut lanes, cluster, case, scale).draw();
         }
 
+        let (legend, explanations) = (legend_for(&lanes), explanations_for(&lanes));
+        let (lanes, items) = lanes.finish();
         Self {
-            height: lanes.total_height(),
-            legend: legend_for(&lanes),
-            explanations: explanations_for(&lanes),
+            length: scale.length_in_seconds(),
             lanes,
-            events,
-            events_y,
-            marks,
-            marks_y,
-            ticks_by_zoom: ZOOM_LEVELS.map(|zoom| (zoom, scale.ticks(zoom))),
+            items,
+            bands: task_bands(case, scale),
+            joins: time_of_joins(run, scale).map(|range| scale.position(range)),
+            legend,
+            explanations,
             // `run.cluster` is the last of `run.clusters()`.
             not_recorded: list_not_recorded(&run.cluster),
             description: format!(
-                "{} nodes over {:.0} seconds; the tables below contain the same data",
+                "{} nodes over {:.0} seconds; the list of events below has all its bars and marks",
                 run.cluster.nodes.len(),
                 scale.length_in_seconds()
             ),
@@ -134,35 +122,45 @@ impl Timeline {
     }
 }
 
-/// A numbered circle for an event of the account.
-#[derive(Serialize)]
-struct EventMark {
-    x: String,
-    /// How many circles it moves to the right of its time, so that it does not hide earlier ones.
-    shift: usize,
-    title: String,
+fn draw_account_events(lanes: &mut Lanes, case: &Case, account: Option<&Account>) {
+    lanes.start_lane("before the failure", LabelStyle::Heading);
+    let events = account.iter().flat_map(|account| &account.events);
+    for (number, event) in (1..).zip(events) {
+        let since_origin = Duration::from_secs_f64(event.seconds);
+        lanes.add_circle(number, case.time_origin.after(since_origin), &event.text);
+    }
 }
 
-fn place_account_events(case: &Case, account: Option<&Account>, scale: Scale) -> Vec<EventMark> {
-    const CIRCLES_PER_WIDTH: f64 = 80.0;
-    let min_distance = scale.length_in_seconds() / CIRCLES_PER_WIDTH;
-
-    let events = account.map_or(&[][..], |account| &account.events);
-    let mut marks = Vec::new();
-    for (index, event) in events.iter().enumerate() {
-        let time = case
-            .time_origin
-            .after(Duration::from_secs_f64(event.seconds));
-        let earlier = events[..index].iter();
-        marks.push(EventMark {
-            x: scale.x_percent(time),
-            shift: earlier
-                .filter(|other| event.seconds - other.seconds < min_distance)
-                .count(),
-            title: event.text.clone(),
-        });
+/// A sample that several findings cite is drawn once, in the colour of the first.
+fn draw_evidence(lanes: &mut Lanes, failures: &Failures) {
+    lanes.start_lane("evidence", LabelStyle::Heading);
+    let mut drawn = BTreeSet::new();
+    for finding in failures.all() {
+        for sample in &finding.samples {
+            if let Some(time) = sample.time
+                && drawn.insert(&sample.id)
+            {
+                let text = match sample.seq {
+                    Some(seq) => format!("{} (event {seq})", sample.text),
+                    None => sample.text.clone(),
+                };
+                lanes.add_diamond(Some(&sample.id), time, finding.badge.class.into(), &text);
+            }
+        }
     }
-    marks
+}
+
+/// Without kubeadm, a join is the time of a learner.
+fn time_of_joins(run: &RunState, scale: Scale) -> Option<TimeRange> {
+    let nodes = run.clusters().flat_map(|cluster| cluster.nodes.values());
+    let spans = nodes.flat_map(join_spans).map(span_range);
+    let members = run.clusters().flat_map(|cluster| cluster.members.values());
+    let learners =
+        members.filter_map(|member| Some(learner_period(member)?.ending_by(scale.end())));
+
+    spans
+        .chain(learners)
+        .reduce(|all, next| TimeRange::new(all.start.min(next.start), all.end.max(next.end)))
 }
 
 /// The entries of the legend whose colours occur in these lanes.
@@ -182,12 +180,12 @@ fn explanations_for(lanes: &Lanes) -> Vec<&'static str> {
     }
 }
 
-/// Left edge and width of tasks as background bands; tasks of a group are covered by the group's band.
-pub(super) fn task_bands(case: &Case, scale: Scale) -> Vec<(String, String)> {
+/// Tasks of a group are covered by the group's band.
+fn task_bands(case: &Case, scale: Scale) -> Vec<Position> {
     let mut bands = Vec::new();
     for StartedTask { task, range } in started_tasks(case, scale) {
         if task.plan.group.is_none() {
-            bands.push((scale.x_percent(range.start), scale.width_percent(range)));
+            bands.push(scale.position(range));
         }
     }
     bands
@@ -232,19 +230,12 @@ fn list_not_recorded(cluster: &ClusterState) -> Vec<&'static str> {
     missing
 }
 
-/// Draws the lane with one bar for each task that has started. Tasks that overlap in time get
-/// separate rows.
 fn draw_tasks(lanes: &mut Lanes, case: &Case, scale: Scale) {
-    lanes.start_lane("tasks", LabelStyle::Heading, TALL_LANE_HEIGHT);
-
-    let tasks = started_tasks(case, scale);
-    let rows = assign_rows(tasks.iter().map(|started| started.range));
-    for (StartedTask { task, range }, row) in tasks.into_iter().zip(rows) {
-        let tooltip = format!("task {}: {}", task.plan.name, task.plan.summary);
-        lanes.select_row(row);
-        lanes.add_bar(range, task_class(task), &task.plan.name, &tooltip);
+    lanes.start_lane("tasks", LabelStyle::Heading);
+    for StartedTask { task, range } in started_tasks(case, scale) {
+        let description = format!("{}: {}", task.plan.name, task.plan.summary);
+        lanes.add_bar(range, task_class(task), &task.plan.name, &description);
     }
-    lanes.add_space(LANE_GAP);
 }
 
 fn task_class(task: &TaskRecord) -> &'static str {
@@ -255,95 +246,4 @@ fn task_class(task: &TaskRecord) -> &'static str {
     } else {
         css_class::TASK_UNDECIDED
     }
-}
-
-/// A sample that a verdict refers to.
-#[derive(Serialize)]
-struct EvidenceMark {
-    seq: u64,
-    x: String,
-    class: StatusClass,
-    title: String,
-    /// The smallest zoom level at which its number fits before the next mark; 0 if none.
-    #[serde(rename = "z")]
-    text_zoom: u32,
-}
-
-impl EvidenceMark {
-    /// Places the mark for a sample on the timeline, labelled with the sequence number of its event.
-    fn new(sample: &CitedSample<'_>, next_mark_time: Stamp, scale: Scale) -> Self {
-        let seq = sample.seq;
-        let label_with_margin = format!(" {seq}");
-        // The page hides the label until it is zoomed in so far that the label fits before the next mark.
-        let room_for_label = TimeRange::new(sample.time, next_mark_time);
-        let min_zoom = scale.zoom_to_fit(&label_with_margin, room_for_label);
-
-        let tooltip = format!(
-            "event {seq} at {}: {}\nshows: {}",
-            scale.format_time(sample.time),
-            sample.text,
-            sample.judgement.name
-        );
-        Self {
-            seq,
-            x: scale.x_percent(sample.time),
-            class: StatusClass::for_verdict(sample.judgement.verdict),
-            title: tooltip,
-            text_zoom: min_zoom.unwrap_or(NO_ZOOM_FITS),
-        }
-    }
-}
-
-/// A mark on the timeline for each sample of the cluster that a verdict is based on, earliest first.
-fn evidence_marks(case: &Case, scale: Scale) -> Vec<EvidenceMark> {
-    let samples = cited_samples(case);
-
-    let mut marks = Vec::new();
-    for (index, sample) in samples.iter().enumerate() {
-        let next_mark_time = match samples.get(index + 1) {
-            Some(next) => next.time,
-            None => scale.end(),
-        };
-        marks.push(EvidenceMark::new(sample, next_mark_time, scale));
-    }
-    marks
-}
-
-/// A sample that a verdict is based on.
-struct CitedSample<'a> {
-    time: Stamp,
-    /// The sequence number of its event.
-    seq: u64,
-    text: String,
-    judgement: &'a Judgement,
-}
-
-/// The samples of the cluster's state that the case's problems are based on, earliest first. A
-/// sample that several verdicts cite is listed once, with the first of them.
-fn cited_samples(case: &Case) -> Vec<CitedSample<'_>> {
-    let mut samples: Vec<CitedSample<'_>> = all_verdicts(case)
-        .filter(|check| check.judgement.verdict > Verdict::Pass)
-        .flat_map(samples_cited_by)
-        .collect();
-    samples.sort_by_key(|sample| (sample.time, sample.seq));
-    samples.dedup_by_key(|sample| (sample.time, sample.seq));
-    samples
-}
-
-/// The events that are the evidence for the result of one check, as far as their time is known.
-fn samples_cited_by(check: &ExplainedVerdict) -> Vec<CitedSample<'_>> {
-    let mut samples = Vec::new();
-    for evidence in &check.evidence {
-        // Without a description, the event has no time at which it could be drawn.
-        let Some((time, text)) = &evidence.description else {
-            continue;
-        };
-        samples.push(CitedSample {
-            time: *time,
-            seq: evidence.seq,
-            text: text.to_string(),
-            judgement: &check.judgement,
-        });
-    }
-    samples
 }

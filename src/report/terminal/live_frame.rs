@@ -246,7 +246,10 @@ fn describe_totals(run: &RunState, now: Stamp) -> String {
         parts.extend(describe_case_progress(case, now));
     }
     if run.cases().any(is_one_of_several_cases) {
-        parts.push(format!("cases: {}", describe_case_counts(run)));
+        parts.push(format!(
+            "cases: {}",
+            describe_case_counts(&run.finished_cases)
+        ));
     }
 
     let elapsed = run.began.map(|start| now.since(start)).unwrap_or_default();

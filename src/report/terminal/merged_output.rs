@@ -122,7 +122,7 @@ impl MergedOutput {
             "{} of {} cases: {} · {} in all",
             run.finished_cases.len(),
             self.activities.case_count,
-            describe_case_counts(run),
+            describe_case_counts(&run.finished_cases),
             human_duration(elapsed)
         )
     }

@@ -10,7 +10,7 @@ use crate::account::{account_of, describe_failed_check};
 use crate::artifacts::ArtifactsError;
 use crate::case_queries::{
     describe_case_counts, expected_and_actual, invariant_names, invariants_found,
-    is_ignored_failure, is_one_of_several_cases, is_problem, task_verdicts,
+    is_ignored_failure, is_one_of_several_cases, is_problem, join_task_names, task_verdicts,
 };
 use crate::causes::explain_failure_causes;
 use crate::failed_calls::describe_failed_calls;
@@ -76,11 +76,7 @@ pub(crate) fn render_summary(
     let is_record_incomplete = artifacts.is_some_and(Result::is_err);
     match run.finished {
         Some(run_end) => summary.add_result(run_end, is_record_incomplete),
-        None => summary.add_line(
-            Tone::Bad,
-            "result",
-            "none: the record ends before the run does",
-        ),
+        None => summary.add_missing_result(),
     }
     if let [case] = &run.finished_cases[..]
         && !summary.has_several_cases
@@ -553,11 +549,25 @@ impl Summary<'_> {
 
     fn add_statistics(&mut self) {
         if self.has_several_cases {
-            self.add_line(Tone::Plain, "cases", &describe_case_counts(self.run));
+            self.add_line(
+                Tone::Plain,
+                "cases",
+                &describe_case_counts(self.run.cases()),
+            );
         }
         for line in statistics::summarize_rounds(self.run) {
             self.add_line(Tone::Plain, "rounds", &line);
         }
+    }
+
+    fn add_missing_result(&mut self) {
+        let is_running = |task: &TaskRecord| matches!(task.state, TaskState::Running { .. });
+        let running = (self.run.current_case.as_ref())
+            .map(|case| join_task_names(case, is_running))
+            .unwrap_or_default();
+        let during = surround_nonempty(", during ", &running, "");
+        let text = format!("none: the record ends before the run does{during}");
+        self.add_line(Tone::Bad, "result", &text);
     }
 
     /// Adds the last line: the counts of tasks and verdicts, the run's duration, and its exit code.
