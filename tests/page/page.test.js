@@ -78,6 +78,8 @@ for (const screen of [DESKTOP, PHONE]) {
     withPage(rebuild, screen, async (page) => {
       const [, length] = await readView(page);
       const allEvents = await readEvents(page);
+      const peak = page.locator(".plot data").nth(1);
+      const wholePeak = await peak.textContent();
 
       await drag(page, ".plot svg", 0.5, 0.4);
 
@@ -97,6 +99,8 @@ for (const screen of [DESKTOP, PHONE]) {
           learner.start,
         );
       assertNear([(await boxOf(page.locator(`.m-learner[data-start="${learner.start.toFixed(3)}"]`))).x], [inPlot], 1);
+
+      assert.ok(Number(await peak.textContent()) < Number(wholePeak), "the peak is that in view");
 
       for (let count = 0; count < 4; count++) await drag(page, ".lane .track", 0.45, 0.55);
       assertNear(await readView(page), [(start + end) / 2, (start + end) / 2], 0.1);

@@ -20,7 +20,7 @@ const MIN_CALLS_FOR_AVERAGE: u64 = 4;
 /// A gap without an end counts from this length on, because writers stop slightly later than their members.
 const MIN_ONGOING_GAP: Duration = Duration::from_secs(2);
 
-// how much is kept of each client
+// how much is kept of each client: its first calls, and its longest gaps and series of failures
 const MAX_CALLS: usize = 4_000;
 const MAX_GAPS: usize = 400;
 const MAX_FAILURES: usize = 400;
@@ -129,7 +129,8 @@ impl ClientStats {
     /// Lists the time before a successful `call` if it is clearly longer than the normal pause between two calls.
     fn record_gap(&mut self, last_success: Option<Stamp>, attempts: TimeRange, call: &ClientCall) {
         let range = TimeRange::new(last_success.unwrap_or(attempts.start), call.ended);
-        if range.duration() >= self.gap_threshold(call.began) && self.gaps.len() < MAX_GAPS {
+        if range.duration() >= self.gap_threshold(call.began) {
+            make_room(&mut self.gaps, MAX_GAPS, |gap| gap.range.duration());
             let attempts = (attempts.duration() >= MIN_GAP).then_some(attempts);
             self.gaps.push(ClientGap { range, attempts });
         }
@@ -161,12 +162,13 @@ impl ClientStats {
             return;
         }
 
-        if self.failures.len() < MAX_FAILURES {
-            self.failures.push(RepeatedFailure {
-                call: failure,
-                count: 1,
-            });
-        }
+        make_room(&mut self.failures, MAX_FAILURES, |series| {
+            series.call.ended.since(series.call.began)
+        });
+        self.failures.push(RepeatedFailure {
+            call: failure,
+            count: 1,
+        });
     }
 
     /// The longest pause between two calls that is normal for this client: twice its average interval.
@@ -289,6 +291,58 @@ impl LongestWriteGap {
     }
 }
 
+/// Drops the shortest item of a full list, so that an outage after many small hiccups is still shown.
+fn make_room<T>(items: &mut Vec<T>, max_len: usize, duration_of: impl Fn(&T) -> Duration) {
+    if items.len() >= max_len
+        && let Some(shortest) = (0..items.len()).min_by_key(|index| duration_of(&items[*index]))
+    {
+        items.remove(shortest);
+    }
+}
+
 fn to_nanos(duration: Duration) -> u64 {
     u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::state::fixture::at_millis;
+
+    #[test]
+    fn an_outage_is_kept_among_any_number_of_hiccups() {
+        let mut client = ClientStats::default();
+        let mut now = 0;
+        let mut call = |millis: u64, outcome| {
+            client.record_call(&ClientCall {
+                client: "writer".into(),
+                node: "cp-1".into(),
+                kind: CallKind::Write,
+                key: "own/1".into(),
+                value: Some(1),
+                began: at_millis(now),
+                ended: at_millis(now + millis),
+                outcome,
+                revision: 1,
+            });
+            now += millis;
+        };
+        for round in 0..1_000 {
+            let reason = "no leader".to_owned();
+            call(
+                if round == 500 { 9_000 } else { 400 },
+                CallOutcome::Failed { reason },
+            );
+            (0..30).for_each(|_| call(10, CallOutcome::Ok));
+        }
+
+        let gaps = client.gaps.iter().map(|gap| gap.range.duration());
+        let failures = (client.failures.iter()).map(|it| it.call.ended.since(it.call.began));
+        assert_eq!(gaps.max(), Some(Duration::from_millis(9_010)));
+        assert_eq!(failures.max(), Some(Duration::from_secs(9)));
+        assert_eq!(
+            (client.gaps.len(), client.failures.len()),
+            (MAX_GAPS, MAX_FAILURES)
+        );
+    }
 }

@@ -567,20 +567,15 @@ impl<'a> ClusterPainter<'a> {
         let name = span.kind.as_str();
         let description = format!("{name}: {}", describe_span_kind(span.kind));
         let range = span_range(span);
-        let class = css_class::for_join_span(span.kind);
 
         // A new etcd member must publish its name to the cluster before it serves clients. If the first attempt times
         // out, the join takes seconds longer, so this bar stands out.
-        if is_publish_timeout(span) {
-            self.lanes.add_bar(
-                range,
-                css_class::PUBLISH_TIMEOUT,
-                "publish timeout",
-                &description,
-            );
+        let class = if is_publish_timeout(span) {
+            css_class::PUBLISH_TIMEOUT.to_owned()
         } else {
-            self.lanes.add_bar(range, &class, name, &description);
-        }
+            css_class::for_join_span(span.kind)
+        };
+        self.lanes.add_bar(range, &class, name, &description);
     }
 
     /// The etcd members that have run on a node. There are several if the node has joined again.

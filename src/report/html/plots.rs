@@ -219,7 +219,7 @@ fn format_points(points: &[Point], scale: Scale) -> String {
 /// Its name, and its size in what is recorded: bytes or microseconds.
 fn unit_of(measure: Measure) -> (&'static str, f64) {
     match measure {
-        Measure::Cpu => ("CPUs", 1e6),
+        Measure::Cpu => ("%", 1e4),
         Measure::FsyncP99 => ("ms", 1e3),
         Measure::PeerBytes => ("KiB/s", 1_024.0),
         Measure::WorkingSet | Measure::Rss | Measure::PeakMemory | Measure::DbSize => {
@@ -230,7 +230,7 @@ fn unit_of(measure: Measure) -> (&'static str, f64) {
 
 fn measure_title(measure: Measure) -> &'static str {
     match measure {
-        Measure::Cpu => "CPUs in use",
+        Measure::Cpu => "CPU, in percent of one",
         Measure::WorkingSet => "memory (working set)",
         Measure::Rss | Measure::PeakMemory => "memory (RSS)",
         Measure::PeerBytes => "peer traffic, sent and received",

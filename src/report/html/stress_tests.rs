@@ -116,6 +116,18 @@ fn an_hour_takes_a_few_megabytes_and_gives_a_small_page() {
         html.len()
     );
 
+    let html = String::from_utf8(html).expect("UTF-8");
+    let (_, first_line) = html.split_once(r#"<polyline points=""#).expect("a plot");
+    let (points, _) = first_line.split_once('"').expect("an end");
+    for second in 61..90 {
+        assert!(
+            points.contains(&format!("{second}.00,")),
+            "{second} is just after the joins"
+        );
+    }
+    let last_point = points.split_whitespace().last().expect("a point");
+    assert!(last_point.starts_with("36"), "one line until {last_point}");
+
     let trace = render_trace(&run, case);
     assert!(
         (50_000..8_000_000).contains(&trace.len()),

@@ -89,27 +89,34 @@ function drawAxis() {
   const step = power * ([1, 2, 5].find((factor) => factor * power >= minStep) ?? 10);
   const decimals = Math.max(0, Math.ceil(-Math.log10(step)));
 
+  // A label must not be cut off at the edge.
+  const lastTick = view.end - minStep * 0.75;
+
   axis.replaceChildren();
-  for (let index = Math.ceil(view.start / step); index * step < view.end; index++) {
+  for (let index = Math.ceil(view.start / step); index * step <= lastTick; index++) {
     const tick = axis.appendChild(document.createElement("span"));
     tick.textContent = `${(index * step).toFixed(decimals)}s`;
     place(tick, around(index * step, 0));
   }
 }
 
+/** @param {{y: number}[]} points */
+function highestOf(points) {
+  return points.reduce((highest, { y }) => Math.max(highest, y), 0);
+}
+
 /** @param {ReturnType<typeof readPlot>} plot */
 function drawPlot({ svg, lines }) {
   let top = 0.01;
   for (const { pieces, peak } of lines) {
-    const values = pieces.flatMap((points) =>
-      // A point outside counts if the line to it is in view.
-      points
-        .filter(({ x }, index) => isInView({ start: points[index - 1]?.x ?? x, end: points[index + 1]?.x ?? x }))
-        .map(({ y }) => y),
+    const inView = pieces.flat().filter(({ x }) => view.start <= x && x <= view.end);
+    peak.textContent = inView.length > 0 ? highestOf(inView).toFixed(2) : "–";
+
+    // The lines to the nearest points outside must fit in too.
+    const connected = pieces.flatMap((points) =>
+      points.filter(({ x }, index) => isInView({ start: points[index - 1]?.x ?? x, end: points[index + 1]?.x ?? x })),
     );
-    const highest = values.reduce((left, right) => Math.max(left, right), 0);
-    peak.textContent = values.length > 0 ? highest.toFixed(2) : "–";
-    top = Math.max(top, highest);
+    top = Math.max(top, highestOf(connected));
   }
   svg.setAttribute("viewBox", `${view.start} 0 ${lengthOf(view)} ${top}`);
 }
