@@ -21,6 +21,7 @@ mod periods;
 mod rebuild;
 mod reporter;
 mod repro;
+mod resolution;
 mod results_json;
 mod task_logs;
 mod task_names;
@@ -34,7 +35,7 @@ pub use artifacts::ArtifactsError;
 pub use artifacts::ArtifactsWriter;
 pub use html::{GridCell, GridRow, PageFinding, SearchPage, UnretriedCall};
 pub use issue::{Confirmation, read_account, render_confirmed_issue, render_issue};
-pub use rebuild::rebuild_report;
+pub use rebuild::{rebuild_report, rebuild_report_with};
 pub use reporter::ArtifactsResult;
 pub use reporter::Reporter;
 pub use repro::is_repro_in_artifacts;
@@ -48,4 +49,5 @@ pub use terminal::merged_output::Activities;
 pub use terminal::output_mode::{
     DisplayOptions, Verbosity, escape_ci_commands, escape_ci_commands_in_json, sanitize_for_output,
 };
+pub use terminal::printer::Printer;
 pub use terminal::watch_output::{WatchDisplay, wait_for_closed_stdout};

@@ -1,5 +1,6 @@
 //! Tests with an hour of events, and with events whose timestamps make no sense.
 
+use std::path::Path;
 use std::time::Duration;
 
 use fastrand::Rng;
@@ -108,14 +109,26 @@ fn an_hour_takes_a_few_megabytes_and_gives_a_small_page() {
     assert!(size < 24 << 20, "{size} characters");
 
     let case = run.cases().last().expect("a case");
-    let html = render_page(&run, case, None).expect("rendered");
+    let html = render_page(Path::new(""), &run, case).expect("rendered");
     assert!(
         (50_000..1_500_000).contains(&html.len()),
         "{} bytes",
         html.len()
     );
 
-    let trace = render_trace(&run, case).expect("written");
+    let html = String::from_utf8(html).expect("UTF-8");
+    let (_, first_line) = html.split_once(r#"<polyline points=""#).expect("a plot");
+    let (points, _) = first_line.split_once('"').expect("an end");
+    for second in 61..90 {
+        assert!(
+            points.contains(&format!("{second}.00,")),
+            "{second} is just after the joins"
+        );
+    }
+    let last_point = points.split_whitespace().last().expect("a point");
+    assert!(last_point.starts_with("36"), "one line until {last_point}");
+
+    let trace = render_trace(&run, case);
     assert!(
         (50_000..8_000_000).contains(&trace.len()),
         "{} bytes",
@@ -235,8 +248,8 @@ fn times_that_jump_give_a_page_and_a_trace_all_the_same() {
 
     let run = final_state(&fixture);
     let case = run.cases().last().expect("a case");
-    let html = render_page(&run, case, None).expect("rendered");
+    let html = render_page(Path::new(""), &run, case).expect("rendered");
 
     assert!(html.len() < 5_000_000, "{} bytes", html.len());
-    trace::tests::assert_valid(&render_trace(&run, case).expect("written"));
+    trace::tests::assert_valid(&render_trace(&run, case));
 }

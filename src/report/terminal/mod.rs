@@ -8,6 +8,7 @@ pub(super) mod live_view;
 pub(super) mod merged_output;
 pub(super) mod output_mode;
 mod pause;
+pub(super) mod printer;
 pub(super) mod render_event;
 mod rows;
 pub(super) mod slow_tasks;
