@@ -16,7 +16,7 @@ use super::task_logs::TaskLogs;
 use joinder_model::event::{Event, EventRecord};
 use joinder_model::ledger::file::{LedgerWriter, RunPart};
 use joinder_model::record::{EVENTS_FILE, FinishError, RecordWriter};
-use joinder_model::state::{Case, RunState};
+use joinder_model::state::{Case, CaseStatus, RunState};
 
 /// For a case with up to this many tasks, the JUnit file is rewritten at every change.
 const MAX_TASKS_FOR_EVERY_WRITE: usize = 100;
@@ -207,9 +207,13 @@ impl ArtifactsWriter {
                 self.write_file(file);
             }
             // The page links to the index, even if the run is killed.
-            if run.finished_cases.len() <= MAX_CASES_FOR_EVERY_INDEX
-                && let Some(index) = render_index_file(&self.dir, run)
-            {
+            let count = run.finished_cases.len();
+            let first_failed =
+                (run.finished_cases.iter()).position(|case| case.status() == CaseStatus::Failed);
+            let is_due = count <= MAX_CASES_FOR_EVERY_INDEX
+                || count.is_multiple_of(MAX_CASES_FOR_EVERY_INDEX)
+                || first_failed == Some(count - 1);
+            if is_due && let Some(index) = render_index_file(&self.dir, run) {
                 self.write_file(index);
             }
         }

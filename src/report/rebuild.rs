@@ -55,7 +55,15 @@ pub fn rebuild_report_with(
 
     let end_event = EndEvent::present_if_some(run.finished);
     let warnings = reader.warnings().messages(end_event);
-    write_last_case(dir, &mut run, &warnings)?;
+    // Only the run's last case depends on how the run ends.
+    let ends_between_cases = run.current_case.is_none()
+        && (run.finished_cases.last()).is_some_and(|case| case.index < case.case_count);
+    let end_for_case = if ends_between_cases {
+        EndEvent::Present
+    } else {
+        end_event
+    };
+    write_last_case(dir, &mut run, &reader.warnings().messages(end_for_case))?;
     write_files(dir, render_index_file(dir, &run))?;
 
     let first_page = if has_several_cases(&run) {
@@ -113,6 +121,23 @@ mod tests {
 
     fn has_warning(report: &RebuiltReport, text: &str) -> bool {
         report.warnings.iter().any(|warning| warning.contains(text))
+    }
+
+    #[test]
+    fn a_case_keeps_its_result_if_the_run_is_killed_before_the_next() {
+        let mut entries = RunFixture::rounds().entries;
+        let is_end = |entry: &EventRecord| matches!(entry.event, Event::CaseFinished { .. });
+        entries.truncate(entries.iter().position(is_end).expect("a case") + 1);
+        let dir = run_folder(&record_text(&entries));
+
+        let report = rebuild_report(dir.path()).expect("made");
+
+        assert!(has_warning(&report, "no end"));
+        assert!(
+            report.summary.contains("cases        1 passed"),
+            "{}",
+            report.summary
+        );
     }
 
     #[test]

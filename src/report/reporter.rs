@@ -18,7 +18,7 @@ use super::terminal::printer::Printer;
 use super::terminal::render_event::{render_event, render_notice};
 use super::terminal::slow_tasks::SlowTasks;
 use super::terminal::summary::render_summary;
-use joinder_model::event::EventRecord;
+use joinder_model::event::{Event, EventRecord};
 use joinder_model::state::{Case, Purpose, RunState};
 use joinder_model::text::style::paint_lines;
 use joinder_system::clock::Stamp;
@@ -139,7 +139,12 @@ impl Reporter {
             }
             None => render_event(entry, &self.run, self.mode),
         };
-        self.print(&text);
+        match (&entry.event, &self.printer) {
+            (Event::Paused { .. } | Event::CaseFinished { .. }, Some(printer)) => {
+                printer.print_despite_backlog(&text)
+            }
+            _ => self.print(&text),
+        }
     }
 
     /// Updates what changes without an event: warns of tasks that have become slow, and redraws the

@@ -11,7 +11,7 @@ use super::expand::{ARTIFACTS_PLACEHOLDER, ClusterValues, escape_templates};
 use crate::text::make_printable;
 
 /// These keys come first, in this order.
-const FIRST_KEYS: [&str; 10] = [
+const FIRST_KEYS: [&str; 11] = [
     "version",
     "summary",
     "env",
@@ -19,6 +19,7 @@ const FIRST_KEYS: [&str; 10] = [
     "name",
     "description",
     "timeout",
+    "cmd",
     "id",
     "on",
     "call",

@@ -68,6 +68,11 @@ impl Printer {
         }
     }
 
+    /// For the few lines without which a user or a CI system would wait forever.
+    pub(crate) fn print_despite_backlog(&self, text: &str) {
+        self.update(|backlog| backlog.text.push_str(text));
+    }
+
     pub(crate) fn draw(&self, frame: String) {
         self.update(|backlog| backlog.frame = Some(frame));
     }
