@@ -141,7 +141,7 @@ impl Reporter {
         };
         match (&entry.event, &self.printer) {
             (Event::Paused { .. } | Event::CaseFinished { .. }, Some(printer)) => {
-                printer.print_despite_backlog(&text)
+                printer.print_despite_backlog(&text);
             }
             _ => self.print(&text),
         }

@@ -165,7 +165,7 @@ test("a tap shows the times of a bar", () =>
     await page.locator(".bar.m-voter").first().tap();
     assert.match(
       await page.locator(".selection").innerText(),
-      /^\d+\.\d{3}s to \d+\.\d{3}s \(.+\) control-plane-1, member: voter$/,
+      /^\d+\.\d{3}s to \d+\.\d{3}s \(.+\) · control-plane-1, member: voter$/,
     );
   }));
 

@@ -133,3 +133,39 @@ fn the_replay_decides_the_case_by_itself() {
         "{differences:?}"
     );
 }
+
+/// The summary, and the text of the first page.
+fn report_on(record: &str) -> (String, String) {
+    let run = tempfile::tempdir().expect("a directory");
+    let source = format!("tests/data/runs/{record}.jsonl.gz");
+    fs::copy(source, run.path().join("events.jsonl.gz")).expect("copied");
+
+    let report = rebuild_report(run.path()).expect("a report");
+    (
+        report.summary,
+        fs::read_to_string(report.page).expect("written"),
+    )
+}
+
+#[test]
+fn a_matrix_has_tables_and_plots_of_what_its_new_members_have_cost() {
+    let (summary, index) = report_on("etcd-two-cases");
+
+    let tables: Vec<&str> = summary
+        .lines()
+        .filter(|line| line.starts_with('|'))
+        .collect();
+    insta::assert_snapshot!(tables.join("\n"));
+    assert!(index.contains("<figcaption>longest write gap</figcaption>"));
+    assert!(index.contains(r#"class="median" style="width: 100%""#));
+}
+
+#[test]
+fn a_pause_and_each_attempt_are_in_the_report() {
+    let (summary, page) = report_on("paused-and-retried");
+
+    for text in [&summary, &page] {
+        assert!(text.contains("then: try the task again, which has passed"));
+    }
+    assert!(page.contains("join (attempt 2)"));
+}

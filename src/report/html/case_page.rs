@@ -23,6 +23,7 @@ use crate::case_queries::{
 use crate::causes::explain_failure_causes;
 use crate::node_times::NodeTimes;
 use crate::overload::describe_overload;
+use crate::terminal::pause::describe_ended_pauses;
 use crate::tolerated_failure::has_failed_as_expected;
 use crate::watch_summary::describe_watch;
 use joinder_diagnosis::Row;
@@ -64,6 +65,7 @@ pub(super) struct PageView<'a> {
     account: Option<Account>,
     logs: Vec<LogLink>,
     overload: Option<String>,
+    pauses: Vec<String>,
     summary: &'a str,
     #[serde(rename = "short")]
     highlights: Vec<String>,
@@ -111,6 +113,7 @@ impl<'a> PageView<'a> {
             outcome: CaseOutcome::new(case, account.as_ref()),
             logs: list_log_links(&run_dir.join(&case.folder), case),
             overload: describe_overload(case).map(|lines| lines.join("; ")),
+            pauses: describe_ended_pauses(case),
             summary: &case.summary,
             highlights: highlights(&run.cluster, case, scale),
             facts: header_facts(run, case),
@@ -169,7 +172,8 @@ fn header_facts(run: &RunState, case: &Case) -> Vec<(&'static str, String)> {
         ("joinder", info.joinder_version),
         ("run", info.id),
         ("seed", case.seed.to_string()),
-        ("started", format_utc(case.began)),
+        // The times on the page count from this.
+        ("started", format_utc(case.time_origin)),
         ("duration", duration),
         ("exit code", describe_exit_code(run, case)),
     ];

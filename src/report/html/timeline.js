@@ -154,7 +154,7 @@ function zoomTo(period) {
 /** @param {HTMLTableRowElement} row */
 function describe(row) {
   const [start, end, duration, lane, event] = [...row.cells].map((cell) => cell.textContent);
-  return `${end ? `${start} to ${end} (${duration})` : start} ${lane}: ${event}`;
+  return `${end ? `${start} to ${end} (${duration})` : start} · ${lane}: ${event}`;
 }
 
 /** @param {Item} item */

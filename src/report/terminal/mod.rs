@@ -7,7 +7,7 @@ pub(super) mod live_frame;
 pub(super) mod live_view;
 pub(super) mod merged_output;
 pub(super) mod output_mode;
-mod pause;
+pub(super) mod pause;
 pub(super) mod printer;
 pub(super) mod render_event;
 mod rows;

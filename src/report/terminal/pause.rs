@@ -64,8 +64,15 @@ fn describe_way_in(failed_nodes: &[String], case: &Case, cluster: &ClusterState)
     Some(lines.join("\n"))
 }
 
+pub(crate) fn describe_ended_pauses(case: &Case) -> Vec<String> {
+    let pauses = case.pauses.iter();
+    pauses
+        .filter_map(|pause| describe_ended_pause(pause, case))
+        .collect()
+}
+
 /// For example `42.0s, because task "join" failed; then: try the task again, which has passed`.
-pub(super) fn describe_ended_pause(pause: &Pause, case: &Case) -> Option<String> {
+fn describe_ended_pause(pause: &Pause, case: &Case) -> Option<String> {
     let (end, choice) = (pause.time.end?, pause.choice?);
     let retry = case.tasks.iter().find(|task| {
         Some(task.plan.index) == pause.task_index && task.run_time.is_some_and(|it| it.start >= end)

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use super::event_text::case_end_line;
 use super::output_mode::View;
-use super::pause::describe_ended_pause;
+use super::pause::describe_ended_pauses;
 use super::rows::{LABEL_WIDTH, account_lines, labelled_line};
 use crate::account::{account_of, describe_failed_check};
 use crate::artifacts::ArtifactsError;
@@ -428,7 +428,7 @@ impl Summary<'_> {
         if let Some(account) = account {
             self.add_account(&account);
         }
-        for text in (case.pauses.iter()).filter_map(|pause| describe_ended_pause(pause, case)) {
+        for text in describe_ended_pauses(case) {
             self.add_line(Tone::Warning, "paused", &text);
         }
     }
