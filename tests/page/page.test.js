@@ -46,7 +46,7 @@ for (const screen of [DESKTOP, PHONE]) {
 
       await page.locator(":target .evidence a").first().click();
       await page.locator(".diamond.selected").waitFor();
-      assert.match(await page.getByRole("status").last().innerText(), /^\d+\.\d{3}s evidence: .*\(event \d+\)$/);
+      assert.match(await page.getByRole("status").last().innerText(), /^\d+\.\d{3}s · evidence: .*\(event \d+\)$/);
       const [mark, axis] = [await boxOf(page.locator(".selected")), await boxOf(page.locator(".axis"))];
       assertNear([mark.x + mark.width / 2], [axis.x + axis.width / 2], 2);
       assert.ok(axis.y >= 0 && axis.y < mark.y, "the axis is in sight");
