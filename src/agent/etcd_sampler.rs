@@ -12,7 +12,7 @@ use super::etcd_calls::{EtcdCallError, READ_TIMEOUT, create_client};
 use super::protocol::{CallResult, Responder};
 use joinder_model::event::upstream::etcd::{CallFailure, Refusal};
 use joinder_model::event::{EtcdSample, Member, MemberId, MemberStatus};
-use joinder_system::clock::Stamp;
+use joinder_system::clock::{Stamp, to_millis};
 use joinder_system::wait::{extend_by_patience, timeout};
 
 /// A sample is reported at least this often, even without a change, so that a missing sample means that the sampler has stopped.
@@ -223,7 +223,7 @@ impl MemberListTimer {
 
         // The window starts at a request, because a slow answer can hold a list that is as old as its request.
         let gap = sample.observed_at.since(previous.time);
-        Some(u64::try_from(gap.as_millis()).unwrap_or(u64::MAX))
+        Some(to_millis(gap))
     }
 }
 

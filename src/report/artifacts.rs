@@ -20,7 +20,7 @@ use joinder_model::state::{Case, CaseStatus, RunState};
 
 /// For a case with up to this many tasks, the JUnit file is rewritten at every change.
 const MAX_TASKS_FOR_EVERY_WRITE: usize = 100;
-/// After more cases, the index is only rewritten at the end of the run.
+/// After more cases, the index is only rewritten at each multiple of this, at the first failure, and at the end of the run.
 const MAX_CASES_FOR_EVERY_INDEX: usize = 20;
 
 /// Why a run's artifacts are incomplete.

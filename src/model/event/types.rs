@@ -119,7 +119,7 @@ pub enum Event {
         index: usize,
         name: String,
     },
-    /// A task ended. Published exactly once for each task, also for one that was never started, and again for each retry.
+    /// A task ended. Published once for each attempt of a task, and for a task that was never started.
     TaskFinished {
         /// Counts from 1.
         index: usize,

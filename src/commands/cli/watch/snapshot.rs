@@ -7,7 +7,7 @@ use joinder_cluster::TrackedNode;
 use joinder_model::event::{self, MemberId, MemberMilestone, MemberStatus};
 use joinder_model::state::ClusterState;
 use joinder_report::{ClusterSnapshot, ComponentUsage, NodeSnapshot, NodeStatus, SlotSnapshot};
-use joinder_system::clock::{Stamp, human_duration};
+use joinder_system::clock::{Stamp, human_duration, to_millis};
 
 /// Samples arrive at least once a second; older ones are out of date.
 const MAX_SAMPLE_AGE: Duration = Duration::from_secs(3);
@@ -148,7 +148,7 @@ impl<'a> ClusterView<'a> {
         Some(SlotSnapshot {
             holder: learner.label(),
             started: learner.has_started(),
-            observed_ms: u64::try_from(observed_for.as_millis()).unwrap_or(u64::MAX),
+            observed_ms: to_millis(observed_for),
         })
     }
 

@@ -114,7 +114,7 @@ impl Finding {
                 .cloned()
         });
         Self {
-            // Not each violation has a kind of harm.
+            // A pause also excuses the violations that have no kind of harm, which no intent can cover.
             intended_by: declared_by
                 .or((facts.pause == PauseState::Paused).then_some(IntentSource::Pause)),
             verdict,

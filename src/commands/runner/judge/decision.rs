@@ -73,7 +73,7 @@ pub(super) fn decide_case(
     let mut failures = list_failed_checks(plan, facts, &tasks, &findings);
     failures.retain(|check| matches!(review.rule_on(*check), Ruling::Overload | Ruling::Failed));
     let is_overload = |check: &FailedCheck<'_>| review.rule_on(*check) == Ruling::Overload;
-    // What the user may have done in a pause is not known, so nothing that follows counts in the case's favour.
+    // A case that has paused fails even on an overloaded machine, because the user may have repaired it.
     let has_only_timeouts = facts.pause == PauseState::NeverPaused
         && !failures.is_empty()
         && failures.iter().all(is_overload);

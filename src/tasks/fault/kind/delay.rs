@@ -8,6 +8,7 @@ use serde::Deserialize;
 use crate::fault::{CallDisturbance, CheckContext, FaultAction, describe_calls};
 use joinder_agent::CallAction;
 use joinder_model::workflow::{DurationSpec, Findings};
+use joinder_system::clock::to_millis;
 
 /// Delays the response to a call.
 ///
@@ -42,7 +43,7 @@ impl FaultAction for Delay {
     }
 
     fn call_disturbance(&self) -> Option<CallDisturbance> {
-        let millis = u64::try_from(self.by.duration().as_millis()).unwrap_or(u64::MAX);
+        let millis = to_millis(self.by.duration());
         Some(CallDisturbance {
             action: CallAction::Delay { millis },
             times: self.times(),
