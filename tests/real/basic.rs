@@ -41,6 +41,25 @@ fn one_refused_request_to_the_api_server_ends_a_join() {
     assert!(calls_to_etcd.is_empty(), "{calls_to_etcd:?}");
 }
 
+/// With cgroup v1, the kubelet creates this directory and that of a pod in it, while it also changes the slice's properties.
+#[test]
+#[ignore = "needs an engine and a node image"]
+fn systemd_keeps_the_cgroup_in_which_the_kubelet_creates_those_of_static_pods() {
+    let _room = capacity::reserve(1);
+    let cluster = KeptCluster { name: "real-slice" };
+    succeeds(&["create", "cluster", "--nodes-only", "--name", cluster.name]);
+
+    cluster.run_script(
+        "[ -d /sys/fs/cgroup/devices ] || exit 0
+        cgroup=/sys/fs/cgroup/devices/kubepods.slice/kubepods-burstable.slice
+        systemctl start kubepods-burstable.slice
+        mkdir -p $cgroup
+        systemctl set-property --runtime kubepods-burstable.slice CPUWeight=50
+        systemctl show --property CPUWeight kubepods-burstable.slice
+        ls -d $cgroup",
+    );
+}
+
 #[test]
 #[ignore = "needs an engine and a node image"]
 fn cleaning_up_removes_only_what_joinder_has_created() {

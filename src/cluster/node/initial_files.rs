@@ -77,6 +77,11 @@ pub(super) fn kubernetes_node_archive(
     add_pod_resolv_conf(&mut archive, pod_name_server)?;
     add_boot_scripts(&mut archive)?;
     archive.add_file(
+        path::DEVICES_SLICE,
+        0o644,
+        include_bytes!("../../../images/node/kubepods-devices.slice"),
+    )?;
+    archive.add_file(
         path::ETCDCTL_WRAPPER,
         0o755,
         include_bytes!("../../../images/node/etcdctl"),
