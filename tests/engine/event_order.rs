@@ -117,3 +117,17 @@ async fn no_event_names_a_node_after_it_was_deleted() {
         ]
     );
 }
+
+#[tokio::test(start_paused = true)]
+async fn kubeadm_init_does_not_wait_for_the_other_nodes() {
+    let text = "{version: 2, cluster: {controlPlanes: 3}, tasks: [{name: init, init: {}}]}";
+
+    let run = Rig::new().run(&plan(text)).await;
+
+    run.assert_no_failure();
+    let kubeadm_started = run.position(|event| matches!(event, Event::KubeadmStarted { .. }));
+    let nodes_created = run.position(|event| {
+        matches!(event, Event::OperationFinished { operation, .. } if *operation == Operation::CreateNodes)
+    });
+    assert!(kubeadm_started < nodes_created);
+}

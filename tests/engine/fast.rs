@@ -1,6 +1,5 @@
 //! What a fast cluster does differently, and that other clusters do none of it.
 
-use joinder_model::event::{Event, Operation};
 use joinder_tasks::plan::{Step, Task};
 
 use crate::assertions::assert_contains;
@@ -36,14 +35,6 @@ fn init_configuration(rig: &Rig) -> String {
     rig.read_file("one-control-plane-1", "/kind/kubeadm.conf")
 }
 
-fn has_created_nodes_after_kubeadm_started(run: &FinishedRun) -> bool {
-    let kubeadm_started = run.position(|event| matches!(event, Event::KubeadmStarted { .. }));
-    let nodes_created = run.position(|event| {
-        matches!(event, Event::OperationFinished { operation, .. } if *operation == Operation::CreateNodes)
-    });
-    kubeadm_started < nodes_created
-}
-
 #[tokio::test(start_paused = true)]
 async fn a_fast_cluster_has_ecdsa_keys_and_restarts_the_kubelet_of_each_joining_control_plane() {
     let rig = Rig::new();
@@ -51,7 +42,6 @@ async fn a_fast_cluster_has_ecdsa_keys_and_restarts_the_kubelet_of_each_joining_
     let run = join_cluster(&rig, "fast: true", "").await;
 
     assert_contains(&init_configuration(&rig), "encryptionAlgorithm: ECDSA-P256");
-    assert!(has_created_nodes_after_kubeadm_started(&run));
     assert_eq!(
         nodes_with_restarted_kubelet(&run),
         ["one-control-plane-2", "one-control-plane-3"]
@@ -76,7 +66,6 @@ async fn a_cluster_is_not_fast_by_default() {
     let run = join_cluster(&rig, "", "").await;
 
     assert!(!init_configuration(&rig).contains("encryptionAlgorithm"));
-    assert!(!has_created_nodes_after_kubeadm_started(&run));
     assert_eq!(nodes_with_restarted_kubelet(&run), [""; 0]);
 }
 

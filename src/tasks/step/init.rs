@@ -33,7 +33,7 @@ const PRELOAD_TIMEOUT: Duration = Duration::from_mins(5);
 const ETCD_START_TIMEOUT: Duration = Duration::from_mins(1);
 const MEMBER_LIST_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Runs `kubeadm init --upload-certs` on the first control-plane node. Creates the nodes if no earlier task did.
+/// Runs `kubeadm init --upload-certs` on the first control-plane node. Creates the nodes if no earlier task did; kubeadm starts as soon as the first one is up.
 ///
 /// ```yaml
 /// - {name: init, timeout: 5m, init: {}}
@@ -86,10 +86,10 @@ impl RunStep for Init {
 
     /// Creates the nodes unless an earlier task did, and initializes the cluster on them.
     async fn run_alone(&self, context: &mut CaseContext, task: &TaskContext<'_>) -> Result<()> {
-        // A fast cluster saves time by creating its other nodes while kubeadm runs on the first.
         let needs_nodes = context.cluster.is_none();
-        let has_stacked_etcd = context.topology.spec.etcd.external.is_none();
-        if needs_nodes && has_stacked_etcd && context.topology.kubeadm_settings.is_fast {
+        let spec = &context.topology.spec;
+        let has_stacked_etcd = !spec.is_etcd_only() && spec.etcd.external.is_none();
+        if needs_nodes && has_stacked_etcd {
             let cluster = create_nodes_during_init(context, task.stop).await?;
             return finish_init(context, &cluster, task.stop).await;
         }
