@@ -240,6 +240,7 @@ fn help_is_as_documented() {
     for (name, args) in [
         ("joinder", &["--help"][..]),
         ("run", &["run", "--help"]),
+        ("run_short", &["run", "-h"]),
         ("create_cluster", &["create", "cluster", "--help"]),
         ("build_node_image", &["build", "node-image", "--help"]),
         ("exec", &["exec", "--help"]),
@@ -249,6 +250,14 @@ fn help_is_as_documented() {
         assert_exit_code(&output, 0);
         insta::assert_snapshot!(format!("help__{name}"), stdout_of(&output));
     }
+}
+
+#[test]
+fn the_whole_help_of_run_fits_in_120_lines() {
+    let help = stdout_of(&joinder(&["run", "--help"]));
+
+    assert_contains(&help, "--pod-timeout");
+    assert!(help.lines().count() <= 120, "{}", help.lines().count());
 }
 
 #[test]

@@ -422,6 +422,7 @@ fn next_commands(name: &str, created: CreatedCluster<'_>, invoked_as: InvokedAs)
 
 #[cfg(test)]
 mod tests {
+    use crate::cli::flag_groups::ShownFlags;
     use clap::FromArgMatches;
 
     use super::*;
@@ -429,7 +430,7 @@ mod tests {
     use crate::cli::help;
 
     fn default_args(invoked_as: InvokedAs) -> CreateArgs {
-        let matches = help::grammar(invoked_as)
+        let matches = help::grammar(invoked_as, ShownFlags::All)
             .try_get_matches_from(["x", "create", "cluster"])
             .expect("fine");
         let cli = Cli::from_arg_matches(&matches).expect("fine");

@@ -1,10 +1,15 @@
 //! The help of commands with many flags: `--help` lists all of them by topic, and `-h` only the common ones.
 
-use clap::{Arg, ArgAction, Command};
+use std::ffi::OsString;
+
+use clap::{Arg, Command};
 
 /// Headings, each with the long names of its flags. Any other flag keeps its own heading.
 const GROUPS: [(&str, &[&str]); 5] = [
-    ("Cases", &["var", "case", "rerun-failed"]),
+    (
+        "Cases",
+        &["var", "case", "skip", "rerun-failed", "dry-run", "list"],
+    ),
     (
         "Flaky failures",
         &["repeat", "until-fail", "seed", "ledger"],
@@ -59,63 +64,96 @@ const GROUPS: [(&str, &[&str]); 5] = [
     ),
 ];
 
-/// `-h` shows these, and the flags without a heading.
-const COMMON_FLAGS: [&str; 12] = [
+/// `-h` shows a command's flags without a heading, and then these, in this order.
+const COMMON_FLAGS: [&str; 17] = [
+    "kubernetes",
+    "against",
+    "image",
+    "kubeadm",
+    "config",
+    "fast",
+    "online",
+    "artifacts",
+    "retain",
+    "pause-on-failure",
     "var",
     "case",
     "repeat",
-    "kubernetes",
-    "against",
-    "kubeadm",
-    "name",
-    "config",
-    "retain",
-    "pause-on-failure",
-    "verbose",
     "jobs",
+    "name",
+    "dry-run",
+    "verbose",
 ];
+/// clap numbers the flags of a command from 0, and gives those that are added later 999.
+const FIRST_COMMON_POSITION: usize = 500;
 
 /// A command with more flags than this gets groups.
 const MAX_UNGROUPED_FLAGS: usize = 20;
 
-/// Groups the flags of a command and of all its subcommands, where there are many.
-pub(super) fn group_flags(command: Command) -> Command {
-    let command = command.mut_subcommands(group_flags);
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum ShownFlags {
+    All,
+    Common,
+}
+
+impl ShownFlags {
+    /// clap could tell `-h` from `--help` itself, but then spends at least three lines on each flag.
+    pub(super) fn for_command_line(words: &[OsString]) -> Self {
+        if words.iter().any(|word| word == "-h") {
+            Self::Common
+        } else {
+            Self::All
+        }
+    }
+}
+
+/// Arranges the flags of a command and of all its subcommands, where there are many.
+pub(super) fn group_flags(command: Command, shown: ShownFlags) -> Command {
+    let command = command.mut_subcommands(|subcommand| group_flags(subcommand, shown));
     let visible_flags = command.get_arguments().filter(|arg| !arg.is_hide_set());
     if visible_flags.count() <= MAX_UNGROUPED_FLAGS {
         return command;
     }
 
-    keep_only_examples_in_short_help(command).mut_args(place_flag)
+    let command = command.mut_args(set_heading);
+    match shown {
+        ShownFlags::All => command,
+        ShownFlags::Common => keep_only_examples(command).mut_args(hide_unless_common),
+    }
 }
 
-fn place_flag(mut arg: Arg) -> Arg {
-    let name = arg.get_long().unwrap_or_default().to_owned();
-    let name = name.as_str();
+fn set_heading(arg: Arg) -> Arg {
+    let name = arg.get_long().unwrap_or_default();
     if name == "help" {
         return arg
-            .action(ArgAction::Help)
             .help_heading(None)
-            .help("Print help; --help lists all flags")
-            .long_help("Print help; -h lists only the common flags");
+            .help("Print the common flags with -h, and all with --help");
     }
 
-    if let Some((heading, _)) = GROUPS.iter().find(|(_, flags)| flags.contains(&name)) {
-        arg = arg.help_heading(*heading);
+    match GROUPS.iter().find(|(_, flags)| flags.contains(&name)) {
+        Some((heading, _)) => arg.help_heading(*heading),
+        None => arg,
     }
-    let is_common = arg.get_help_heading().is_none() || COMMON_FLAGS.contains(&name);
-    arg.hide_short_help(!is_common)
 }
 
-fn keep_only_examples_in_short_help(command: Command) -> Command {
-    let Some(text) = command.get_after_help().map(ToString::to_string) else {
-        return command;
-    };
-    let examples = text
-        .split("\n\n")
-        .find(|paragraph| paragraph.starts_with("Examples:"));
+fn hide_unless_common(arg: Arg) -> Arg {
+    let position = COMMON_FLAGS
+        .iter()
+        .position(|name| arg.get_long() == Some(name));
+    match position {
+        Some(index) => arg
+            .help_heading(None)
+            .display_order(FIRST_COMMON_POSITION + index),
+        None if arg.get_help_heading().is_some() => arg.hide_short_help(true),
+        None => arg,
+    }
+}
 
-    command
-        .after_help(examples.unwrap_or_default().to_owned())
-        .after_long_help(text)
+fn keep_only_examples(command: Command) -> Command {
+    let text = command.get_after_help().map(ToString::to_string);
+    let text = text.unwrap_or_default();
+    let mut paragraphs = text.split("\n\n");
+    let examples = paragraphs.find(|paragraph| paragraph.starts_with("Examples:"));
+
+    command.after_help(examples.unwrap_or_default().to_owned())
 }

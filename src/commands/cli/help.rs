@@ -9,7 +9,7 @@ use clap::{Arg, ArgAction, Command, CommandFactory};
 use clap_complete::Shell;
 
 use super::commands::Cli;
-use super::flag_groups::group_flags;
+use super::flag_groups::{ShownFlags, group_flags};
 use super::{CommandResult, Exit, InvokedAs, stderr, stdout};
 
 /// Commands by purpose. A test checks that none is missing.
@@ -47,8 +47,9 @@ struct CommandGroup {
 }
 
 /// clap's definition of the whole command line, with a help text that lists the commands in groups.
-pub(super) fn grammar(invoked_as: InvokedAs) -> Command {
-    let definition = group_flags(with_compact_help(invoked_as.adapt_grammar(Cli::command())));
+pub(super) fn grammar(invoked_as: InvokedAs, shown: ShownFlags) -> Command {
+    let definition = with_compact_help(invoked_as.adapt_grammar(Cli::command()));
+    let definition = group_flags(definition, shown);
 
     // The list is made from a built copy, because clap only adds its subcommand `help` when it builds a command.
     let mut built = definition.clone();
@@ -124,7 +125,16 @@ pub(super) fn write_man_pages(dir: &Path) -> CommandResult {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use joinder_model::text::style::surround_nonempty;
     use joinder_system::env;
+
+    const PAGE_HEAD: &str = "# Command line
+
+<!-- Made from the help: JOINDER_UPDATE=1 cargo test --lib manual -->
+
+See also the [exit codes](exit-codes.md). The commands that come from kinder, such as `test workflow`, `do` and `build node-image-variant`, are in
+[Compatibility with kinder](kinder.md).
+";
 
     /// The visible commands without subcommands, such as `run` and `get clusters`.
     fn leaf_commands(command: &Command) -> Vec<&Command> {
@@ -158,16 +168,19 @@ mod tests {
         let mut root = Cli::command();
         root.build();
 
-        let mut text = String::from(
-            "# Command line\n\nGenerated from the source (`JOINDER_UPDATE=1 cargo test --lib manual`); `joinder COMMAND --help` says the same. Exit codes are in\n[exit-codes.md](exit-codes.md).\n\nNot listed here: kinder's own commands, such as `do` and `test`. See `kinder --help` and [Compatibility with kinder](kinder.md).\n",
-        );
+        let mut text = String::from(PAGE_HEAD);
+        let mut described_rows = BTreeMap::new();
         for command in leaf_commands(&root) {
-            text += &command_section(command);
+            text += &command_section(command, &mut described_rows);
         }
         text
     }
 
-    fn command_section(command: &Command) -> String {
+    /// `described_rows` has the rows of the earlier sections, each with the name of its command.
+    fn command_section<'a>(
+        command: &'a Command,
+        described_rows: &mut BTreeMap<String, &'a str>,
+    ) -> String {
         let name = command.get_bin_name().unwrap_or(command.get_name());
         let usage = command.clone().render_usage().to_string();
         let usage = usage.trim_start_matches("Usage: ");
@@ -176,17 +189,47 @@ mod tests {
             summary(command)
         );
 
-        let arguments = documented_arguments(command);
-        if !arguments.is_empty() {
-            text += "\n| argument | description | default |\n|---|---|---|\n";
-            text.extend(arguments.into_iter().map(argument_row));
-        }
+        text += &describe_arguments(name, command, described_rows);
         if let Some(after_help) = command.get_after_help() {
             text.extend(
                 after_help
                     .to_string()
                     .split("\n\n")
                     .map(paragraph_as_markdown),
+            );
+        }
+        text
+    }
+
+    /// A table of the command's own arguments, and links for the flags that it shares with earlier commands.
+    fn describe_arguments<'a>(
+        name: &'a str,
+        command: &Command,
+        described_rows: &mut BTreeMap<String, &'a str>,
+    ) -> String {
+        let mut rows = String::new();
+        let mut shared_flags: BTreeMap<&str, Vec<String>> = BTreeMap::new();
+        for arg in documented_arguments(command) {
+            let row = argument_row(arg);
+            if let (Some(other), Some(flag)) = (described_rows.get(&row), arg.get_long()) {
+                shared_flags
+                    .entry(other)
+                    .or_default()
+                    .push(format!("`--{flag}`"));
+            } else {
+                rows += &row;
+                described_rows.insert(row, name);
+            }
+        }
+
+        let head = "\n| argument | description | default |\n|---|---|---|\n";
+        let mut text = surround_nonempty(head, &rows, "");
+        for (other, flags) in shared_flags {
+            let anchor = other.replace(' ', "-");
+            let _ = writeln!(
+                text,
+                "\nAs in [`{other}`](#{anchor}): {}.",
+                flags.join(", ")
             );
         }
         text
@@ -322,7 +365,9 @@ mod tests {
 
     #[test]
     fn the_help_lists_every_command_once() {
-        let help = grammar(InvokedAs::Joinder).render_help().to_string();
+        let help = grammar(InvokedAs::Joinder, ShownFlags::All)
+            .render_help()
+            .to_string();
 
         for command in Cli::command()
             .get_subcommands()

@@ -6,6 +6,7 @@ use clap::FromArgMatches;
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 
 use super::commands::Cli;
+use super::flag_groups::ShownFlags;
 use super::version_flag::accept_version_as_flag;
 use super::{InvokedAs, help, pflag};
 
@@ -17,7 +18,8 @@ pub(super) fn parse(words: &[OsString]) -> Result<Cli, clap::Error> {
     let program = words.first().map(OsString::as_os_str).unwrap_or_default();
     let invoked_as = InvokedAs::from_program(program);
 
-    let grammar = accept_version_as_flag(help::grammar(invoked_as), words);
+    let grammar = help::grammar(invoked_as, ShownFlags::for_command_line(words));
+    let grammar = accept_version_as_flag(grammar, words);
     pflag::parse_matches(grammar, words)
         .and_then(|matches| Cli::from_arg_matches(&matches))
         .map_err(|error| suggest_how_to_start(error, words))

@@ -113,6 +113,7 @@ pub(super) fn parse_go_bool(text: &str) -> anyhow::Result<bool> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::cli::flag_groups::ShownFlags;
     use crate::cli::{InvokedAs, help};
 
     /// All arguments of a command and its subcommands.
@@ -131,7 +132,7 @@ mod tests {
 
     #[test]
     fn every_switch_of_every_command_takes_a_value_too() {
-        let grammar = help::grammar(InvokedAs::Joinder);
+        let grammar = help::grammar(InvokedAs::Joinder, ShownFlags::All);
         let strict_arguments = all_arguments(&grammar);
         let lenient_arguments = all_arguments(&with_lenient_switches(grammar));
         assert_eq!(strict_arguments.len(), lenient_arguments.len());
@@ -162,7 +163,7 @@ mod tests {
 
     #[test]
     fn flags_may_stand_before_an_action() {
-        let grammar = help::grammar(InvokedAs::Joinder);
+        let grammar = help::grammar(InvokedAs::Joinder, ShownFlags::All);
         for (line, expected) in [
             (
                 "kinder do --name=x --wait 5m kubeadm-init --dry-run",
