@@ -136,6 +136,12 @@ for (const screen of [DESKTOP, PHONE]) {
       const view = await readView(page);
       await page.reload();
       assertNear(await readView(page), view, 0.001);
+
+      const address = page.url();
+      await page.goto("about:blank");
+      await page.goto(address);
+      const { y } = await boxOf(page.locator(".axis"));
+      assert.ok(y >= 0 && y < screen.viewport.height / 2, "a colleague gets to see the timeline");
       await page.getByRole("button", { name: "All" }).press("Enter");
       assert.equal((await readView(page))[0], 0);
     }));

@@ -27,6 +27,13 @@ pub enum FaultStatus {
         /// Whether it affects Cluster API's manager, and so is never active in the tested cluster.
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         in_management_cluster: bool,
+        /// Whether it leaves nothing to undo, like the kill of a process. It still counts as active until its step ends.
+        #[serde(
+            default,
+            rename = "momentary",
+            skip_serializing_if = "std::ops::Not::not"
+        )]
+        is_momentary: bool,
     },
     /// There is proof that it took effect.
     #[serde(rename = "bit")]

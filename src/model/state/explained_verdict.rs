@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use super::describe_event::{Wording, describe, observation_time};
 use super::packed_rows::{PackedRows, pack_time, unpack_time};
-use crate::event::{CheckId, Event, EventRecord, ExpectationKey, Judgement, Verdict};
+use crate::event::{CheckId, Event, EventRecord, ExpectationKey, Harm, Judgement, Verdict};
 use joinder_system::clock::Stamp;
 
 /// A verdict and the events that show it, in words.
@@ -132,6 +132,11 @@ impl EvidenceLog {
             .iter()
             .map(|seq| self.line_for(*seq))
             .collect();
+        if cites_lost_writes(&judgement.name) {
+            for (_, text) in evidence.iter_mut().flat_map(|line| &mut line.description) {
+                *text = format!("{text}, and later lost").into();
+            }
+        }
         if evidence.is_empty() {
             evidence.extend(self.fallback_evidence(judgement));
         }
@@ -177,4 +182,9 @@ impl EvidenceLog {
         let text = wording.with_value(value);
         Some((unpack_time(mono, wall_offset), text.into()))
     }
+}
+
+/// The evidence of these checks are calls that have succeeded.
+fn cites_lost_writes(check: &CheckId) -> bool {
+    check.is_expectation(ExpectationKey::LostWrites) || *check == Harm::LostWrites.check_id()
 }

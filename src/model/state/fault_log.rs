@@ -59,6 +59,8 @@ pub struct FaultHistory {
     /// When the injection began.
     pub began: Option<Stamp>,
     pub ended: Option<Stamp>,
+    /// Whether it has left nothing to undo.
+    pub is_momentary: bool,
     pub description: String,
     pub status_changes: Vec<(Stamp, FaultStatus)>,
 }
@@ -101,6 +103,7 @@ impl FaultLog {
             armed: time,
             began: None,
             ended: None,
+            is_momentary: false,
             description: description.to_owned(),
             status_changes: Vec::new(),
         };
@@ -141,7 +144,14 @@ impl FaultHistory {
     /// Updates the times at which the fault began and ended, from the status that it got at `time`.
     fn update_begin_and_end(&mut self, status: &FaultStatus, time: Stamp) {
         match status {
-            FaultStatus::Triggered { began, .. } => self.began = Some(*began),
+            FaultStatus::Triggered {
+                began,
+                is_momentary,
+                ..
+            } => {
+                self.began = Some(*began);
+                self.is_momentary = *is_momentary;
+            }
             FaultStatus::Failed { .. } => {
                 // a fault that could not be injected is over, but one that could not be healed stays active
                 let was_injected = self.began.is_some();

@@ -94,10 +94,17 @@ impl<'a> ClusterPainter<'a> {
                 css_class::FAULT_WAITING,
                 &format!("waits for its trigger: {}", fault.description),
             );
-            if let Some(start) = fault.began {
-                let active = TimeRange::new(start, end);
-                self.lanes
-                    .add_bar(active, css_class::FAULT_ACTIVE, &fault.id, &description);
+            match fault.began {
+                Some(start) if fault.is_momentary => {
+                    self.lanes
+                        .add_diamond(None, start, StatusClass::Fail.into(), &description);
+                }
+                Some(start) => {
+                    let active = TimeRange::new(start, end);
+                    self.lanes
+                        .add_bar(active, css_class::FAULT_ACTIVE, &fault.id, &description);
+                }
+                None => {}
             }
         }
     }
@@ -421,15 +428,29 @@ impl<'a> ClusterPainter<'a> {
         }
     }
 
-    /// Marks the end of each kubeadm command that has failed or was killed.
+    /// Marks the end of each kubeadm command that has not succeeded.
     fn draw_kubeadm_failures(&mut self, node: &NodeState) {
+        let runs = node.kubeadm_runs.iter();
+        let (failed, stopped): (Vec<_>, Vec<_>) =
+            runs.partition(|run| run.exit_code.is_some() || run.error.is_some());
+
         self.lanes
             .start_lane("kubeadm failed", LabelStyle::Indented);
-        for run in &node.kubeadm_runs {
+        for run in failed {
             if let (Some(error), Some(end)) = (run.failure(), run.ended) {
                 let description = format!("kubeadm {}: {error}", run.command);
                 self.lanes
                     .add_diamond(None, end, StatusClass::Fail.into(), &description);
+            }
+        }
+
+        self.lanes
+            .start_lane("kubeadm stopped", LabelStyle::Indented);
+        for run in stopped {
+            if let Some(end) = run.ended {
+                let description = format!("kubeadm {} has ended without an exit code", run.command);
+                self.lanes
+                    .add_diamond(None, end, StatusClass::Inconclusive.into(), &description);
             }
         }
     }

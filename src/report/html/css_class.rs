@@ -11,6 +11,7 @@ pub(super) const FAULT_ACTIVE: &str = "f-done";
 pub(super) const TASK_PASSED: &str = "t-pass";
 pub(super) const TASK_FAILED: &str = "t-fail";
 pub(super) const TASK_UNDECIDED: &str = "t-other";
+pub(super) const PAUSE: &str = "t-pause";
 
 pub(super) const NODE_START: &str = "k-boot";
 pub(super) const PHASE_PREFLIGHT: &str = "k-check";

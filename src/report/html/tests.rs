@@ -133,6 +133,7 @@ fn publish_fault(fixture: &mut RunFixture) {
         began: fixture.now(),
         old_intent: OldFaultIntent::default(),
         in_management_cluster: false,
+        is_momentary: false,
     }));
     fixture.publish(fault_event(FaultStatus::Confirmed {
         proof: "12 packets dropped".into(),
@@ -290,6 +291,25 @@ fn a_page_is_well_formed_and_holds_every_verdict() {
             }
         }
     }
+}
+
+#[test]
+fn a_fault_that_leaves_nothing_to_undo_is_a_mark_and_not_a_bar() {
+    let has_bar = |is_momentary| {
+        let mut fixture = RunFixture::joining();
+        fixture.publish(fault_event(FaultStatus::Armed));
+        fixture.publish(fault_event(FaultStatus::Triggered {
+            trigger: "a call".into(),
+            began: fixture.now(),
+            old_intent: OldFaultIntent::default(),
+            in_management_cluster: false,
+            is_momentary,
+        }));
+        page_of(&fixture).contains("bar f-done")
+    };
+
+    assert!(has_bar(false));
+    assert!(!has_bar(true));
 }
 
 #[test]

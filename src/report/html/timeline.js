@@ -264,3 +264,4 @@ timeline.classList.add("zoomable");
 for (const element of findAll(document, "[data-needs-script]")) element.hidden = false;
 show(wholeCase);
 followAddress();
+if (location.hash.startsWith("#view=")) timeline.scrollIntoView();

@@ -236,6 +236,15 @@ fn draw_tasks(lanes: &mut Lanes, case: &Case, scale: Scale) {
         let description = format!("{}: {}", task.plan.name, task.plan.summary);
         lanes.add_bar(range, task_class(task), &task.plan.name, &description);
     }
+    for pause in &case.pauses {
+        let range = pause.time.ending_by(scale.end());
+        lanes.add_bar(
+            range,
+            css_class::PAUSE,
+            "paused",
+            "the run waits for the user",
+        );
+    }
 }
 
 fn task_class(task: &TaskRecord) -> &'static str {

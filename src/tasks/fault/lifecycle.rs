@@ -193,6 +193,7 @@ impl Lifecycle {
             began: Stamp::now(),
             old_intent: OldFaultIntent::default(),
             in_management_cluster: false,
+            is_momentary: false,
         };
         self.report_status_on(calling_node, status);
         self.report_evidence(calling_node, &call.description);
@@ -311,6 +312,7 @@ impl Lifecycle {
             began,
             old_intent: OldFaultIntent::default(),
             in_management_cluster: self.fault.is_in_management_cluster(),
+            is_momentary: !self.fault.action.implementation().needs_healing(),
         };
         self.report_status_on(trigger.calling_node.as_deref(), status);
     }
