@@ -29,6 +29,7 @@ is_as_stated() {
     elif $stated == "not as known" then $code == 100 and known_bad("fail")
     else
       [$stated | capture("^fails: (?<name>.+?): (?<text>.+)$")][0] as {$name, $text}
+      | map(.name |= sub("^I[0-9]+ "; ""))
       | map(select(.name | startswith($name // "") or (startswith("damage-") | not)))
       | $name != null and $code == 100 and length > 0
         and all(.verdict == "fail" and (.name | startswith($name)) and (.saw | contains($text)))

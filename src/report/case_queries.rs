@@ -76,7 +76,7 @@ pub(super) fn task_timeout(task: &TaskRecord) -> Option<Duration> {
     }
 }
 
-/// Whether a verdict needs the user's attention. A known failure does not.
+/// Whether a verdict needs the user's attention. A known bug does not.
 pub(super) fn is_problem(verdict: Verdict) -> bool {
     matches!(verdict, Verdict::Inconclusive | Verdict::Fail)
 }
@@ -115,6 +115,26 @@ pub(super) fn all_verdicts(case: &Case) -> impl Iterator<Item = &ExplainedVerdic
         .iter()
         .flat_map(|task| &task.verdicts)
         .chain(&case.invariants)
+}
+
+/// How many checks of these cases have each result, such as `31 passed, 1 failed`. Failures that their task ignores are not counted.
+pub(super) fn describe_check_counts<'a>(cases: impl IntoIterator<Item = &'a Case>) -> String {
+    let verdicts: Vec<Verdict> = cases.into_iter().flat_map(counted_verdicts).collect();
+    let count = |verdict| verdicts.iter().filter(|own| **own == verdict).count();
+    join_counts(&[
+        (count(Verdict::Pass), "passed"),
+        (count(Verdict::Fail), "failed"),
+        (count(Verdict::Inconclusive), "inconclusive"),
+        (count(Verdict::KnownFailure), "with a known bug"),
+    ])
+}
+
+fn counted_verdicts(case: &Case) -> impl Iterator<Item = Verdict> {
+    task_verdicts(case)
+        .filter(|(task, check)| !is_ignored_failure(task, check))
+        .map(|(_, check)| check)
+        .chain(&case.invariants)
+        .map(|check| check.judgement.verdict)
 }
 
 pub(super) fn join_task_names(case: &Case, is_included: impl Fn(&TaskRecord) -> bool) -> String {

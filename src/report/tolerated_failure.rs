@@ -2,10 +2,13 @@
 
 use joinder_model::event::{CheckId, ExpectationKey, Outcome, Verdict};
 use joinder_model::state::{TaskRecord, TaskState};
+use joinder_model::text::style::verdict_label;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ToleratedFailure {
-    /// The workflow demands it, with `joins` or `knownBad`.
+    /// An entry of `knownBad` describes it.
+    KnownBug,
+    /// The workflow demands it with `joins`.
     Expected,
     /// The task has `ignoreError`.
     Ignored,
@@ -16,7 +19,9 @@ impl ToleratedFailure {
     pub(crate) fn of_step(task: &TaskRecord) -> Option<Self> {
         if task.failed() || task.step_error().is_none() {
             None
-        } else if has_failed_as_expected(task) {
+        } else if has_hit_known_bug(task) {
+            Some(Self::KnownBug)
+        } else if have_joins_failed_as_expected(task) {
             Some(Self::Expected)
         } else {
             Some(Self::Ignored)
@@ -28,7 +33,7 @@ impl ToleratedFailure {
         if verdict != Verdict::Fail || !task.ignores_failures() {
             None
         } else if has_hit_known_bug(task) {
-            Some(Self::Expected)
+            Some(Self::KnownBug)
         } else {
             Some(Self::Ignored)
         }
@@ -36,6 +41,7 @@ impl ToleratedFailure {
 
     pub(crate) fn label(self) -> &'static str {
         match self {
+            Self::KnownBug => verdict_label(Verdict::KnownFailure),
             Self::Expected => "EXPECTED",
             Self::Ignored => "IGNORED",
         }

@@ -77,7 +77,7 @@ fn describe_gaps(watch: &WatchRecord, case: &Case) -> Vec<String> {
 
     let groups = lacking.chunk_by(|left, right| left.actual == right.actual);
     let lines = groups.map(|group| {
-        let names: Vec<String> = group.iter().map(|it| it.name.workflow_name()).collect();
+        let names: Vec<String> = group.iter().map(|it| it.name.to_string()).collect();
         let reason = case.strip_cluster_name(&group[0].actual);
         format!("not judged: {}, because {reason}", names.join(", "))
     });

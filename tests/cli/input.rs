@@ -208,7 +208,10 @@ fn rounds_are_not_appended_to_what_is_no_ledger() {
 
     let output = project.run("joinder run w.yaml --artifacts a --ledger w.yaml");
     assert_ne!(output.code, Some(0), "{output:?}");
-    assert!(output.stderr.contains("is not a ledger"), "{output:?}");
+    assert!(
+        output.stderr.contains("is not a results file"),
+        "{output:?}"
+    );
     assert_eq!(project.read("w.yaml"), text);
 }
 
@@ -218,7 +221,10 @@ fn events_are_not_taken_for_a_newer_ledger() {
 
     let output = project.run("joinder report --rounds w.yaml");
 
-    assert!(output.stderr.contains("is not a ledger"), "{output:?}");
+    assert!(
+        output.stderr.contains("is not a results file"),
+        "{output:?}"
+    );
 }
 
 #[test]

@@ -204,5 +204,5 @@ fn a_merge_without_the_old_version_is_inconclusive() {
     .expect("joinder starts");
 
     assert_exit_code(&output, 102);
-    assert_contains(&stdout_of(&output), "a part is missing");
+    assert_contains(&stdout_of(&output), "a shard is missing");
 }

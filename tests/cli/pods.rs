@@ -370,7 +370,7 @@ fn what_would_go_wrong_in_the_pods_is_refused_before_there_is_a_job() {
         (
             ["--durations", "out/rounds.jsonl"],
             2,
-            "this command appends to that ledger",
+            "this command appends to that file",
         ),
         (
             ["--send", "."],

@@ -48,10 +48,10 @@ fn a_merge_of_runs_notices_a_missing_part_and_missing_rounds() {
 
     assert_exit_code(&joinder_in(&dir, "report --rounds a1 a2 a3 b1 b2"), 0);
     for (ledgers, gap) in [
-        ("a1 a2", "part 3/3 is missing"),
-        ("a2", "part 1/3 and 1 more are missing"),
-        ("a1 a3 b1 b2", "part 2/3 is missing"),
-        ("a1 a2 cut", "part 3/3 has only 1 of its 2 rounds"),
+        ("a1 a2", "shard 3/3 is missing"),
+        ("a2", "shard 1/3 and 1 more are missing"),
+        ("a1 a3 b1 b2", "shard 2/3 is missing"),
+        ("a1 a2 cut", "shard 3/3 has only 1 of its 2 rounds"),
     ] {
         let output = joinder_in(&dir, &format!("report --rounds {ledgers}"));
 
@@ -285,14 +285,18 @@ fn a_merged_qualification_needs_the_parts_with_the_old_version_too() {
     let output = joinder_in(&dir, &format!("{QUALIFY} --merge rounds.jsonl"));
 
     assert_exit_code(&output, 102);
-    assert_contains(&stdout_of(&output), "a part is missing");
+    assert_contains(&stdout_of(&output), "a shard is missing");
 }
 
 #[test]
 fn only_a_ledger_of_an_older_joinder_may_lack_a_test_that_was_added() {
     for (joinder, code, text) in [
-        ("0.3.0", 0, "newer than the ledger: `lifecycle/unusual`"),
-        ("0.4.0-dev", 102, "a part is missing"),
+        (
+            "0.3.0",
+            0,
+            "newer than the results file: `lifecycle/unusual`",
+        ),
+        ("0.4.0-dev", 102, "a shard is missing"),
     ] {
         let dir = qualification(&["v1.37.3", "v1.35.4"], |round| {
             round["joinder"] = json!(joinder);

@@ -249,6 +249,6 @@ fn a_recorded_ipv6_cluster_is_judged_as_it_was_with_each_member_on_its_node() {
 
     assert_eq!(code, Some(0), "{report}");
     assert_contains(&report, "control-plane2      -  29.0s      6.3s      442ms");
-    assert_contains(&report, "held         20 checks");
+    assert_contains(&report, "checks 20 passed;");
     assert!(!report.contains("warning"), "{report}");
 }

@@ -101,9 +101,9 @@ fn events_of_format_3_lose_no_key() {
 #[test]
 fn events_of_format_4_give_a_report_and_the_same_verdicts() {
     for ((release, run), result) in RUNS.into_iter().zip([
-        "tasks 3 passed; verdicts 3 passed",
-        "tasks 9 passed; verdicts 9 passed",
-        "tasks 2 passed, 1 failed; verdicts 1 passed, 2 failed",
+        "tasks 3 passed; checks 18 passed",
+        "tasks 9 passed; checks 21 passed",
+        "tasks 2 passed, 1 failed; checks 13 passed, 2 failed",
         "exit code 0",
         "exit code 0",
         "exit code 100",
@@ -243,7 +243,7 @@ fn a_qualify_folder_continues_with_its_etcd_and_its_results() {
     assert_eq!(
         output
             .stdout
-            .matches("with etcd 3.6.16, as in the ledger")
+            .matches("with etcd 3.6.16, as in the results file")
             .count(),
         2,
         "{output:?}"

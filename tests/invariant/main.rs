@@ -126,18 +126,11 @@ fn table_row(invariant: Invariant) -> String {
         evidence,
         tolerance,
         inconclusive_if,
-        origin,
         ..
     } = invariant.info();
     let name = invariant.as_str();
-    let title = invariant
-        .check_id()
-        .to_string()
-        .replace(name, &format!("`{name}`"));
 
-    format!(
-        "| {title} | {requirement} | {evidence} | {tolerance} | {inconclusive_if} | {origin} |\n"
-    )
+    format!("| `{name}` | {requirement} | {evidence} | {tolerance} | {inconclusive_if} |\n")
 }
 
 /// The page with the rows of its first table replaced.

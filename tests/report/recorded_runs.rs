@@ -11,7 +11,7 @@ use joinder_model::event::{Event, EventRecord};
 use joinder_report::rebuild_report;
 
 /// In the record `inconclusive`, the only write ends after a step has begun to stop etcd, so its time is not counted.
-const REWORDED: &str = "I6 write-gap was Pass (1 writes, at most 20ms between two), and is now Pass (1 writes, at most 0ms between two)";
+const REWORDED: &str = "write-gap was Pass (1 writes, at most 20ms between two), and is now Pass (1 writes, at most 0ms between two)";
 
 fn read_gzipped(path: &Path) -> String {
     let file = fs::File::open(path).expect("opened");
@@ -168,4 +168,21 @@ fn a_pause_and_each_attempt_are_in_the_report() {
         assert!(text.contains("then: try the task again, which has passed"));
     }
     assert!(page.contains("join (attempt 2)"));
+}
+
+#[test]
+fn the_timeline_names_a_pause_and_a_kubeadm_that_was_stopped() {
+    let (_, paused) = report_on("paused-and-retried");
+    let (_, stopped) = report_on("stopped");
+
+    assert!(paused.contains(">paused</a>"));
+    assert!(stopped.contains(">kubeadm stopped<"));
+    assert!(!stopped.contains(">kubeadm failed<"));
+}
+
+#[test]
+fn the_samples_of_lost_writes_are_called_lost() {
+    let (_, page) = report_on("breaks-lost-writes");
+
+    assert!(page.contains("a write is acknowledged, and later lost"));
 }

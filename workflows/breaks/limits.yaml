@@ -1,6 +1,6 @@
 # yaml-language-server: $schema=../../schema/workflow.v2.json
-# fails: I11 limits: task "sleep" was ended at its limit
-# Must fail, by its task `sleep` and by the invariant I11 limits: the command in the node does not end by itself in its time.
+# fails: limits: task "sleep" was ended at its limit
+# Must fail, by its task `sleep` and by the invariant `limits`: the command in the node does not end by itself in its time.
 version: 2
 summary: A task has to be ended at its limit
 cluster:

@@ -1,6 +1,6 @@
 # yaml-language-server: $schema=../../schema/workflow.v2.json
-# fails: I3 started: is without a name, and no join of it has run for
-# Must fail, by the invariant I3 started and in the task `wait`: a member is added that nobody ever starts, as a joiner does that dies
+# fails: started: is without a name, and no join of it has run for
+# Must fail, by the invariant `started` and in the task `wait`: a member is added that nobody ever starts, as a joiner does that dies
 # between its MemberAdd and its manifest. It would hold the only learner slot for ever.
 version: 2
 summary: A learner is added that never starts

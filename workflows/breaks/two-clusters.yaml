@@ -1,6 +1,6 @@
 # yaml-language-server: $schema=../../schema/workflow.v2.json
-# fails: I1 one-cluster: is in cluster
-# Breaks the invariant I1 on purpose: one of three members is restored from a backup while the others go on, so that there are two clusters
+# fails: one-cluster: is in cluster
+# Breaks the invariant `one-cluster` on purpose: one of three members is restored from a backup while the others go on, so that there are two clusters
 # with different data. joinder refuses this without `unsafe`.
 # What must fail: the invariant, as soon as the restored member answers. Exit code 100.
 version: 2

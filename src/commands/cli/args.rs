@@ -241,7 +241,7 @@ impl RunArgs {
 /// How a run is shown.
 #[derive(Clone, Copy, Debug, Default, Args)]
 pub(super) struct DisplayArgs {
-    /// Also show every verdict, kubeadm's phases and the output of commands
+    /// Also show every check, kubeadm's phases and the output of commands
     #[arg(long, short)]
     pub(super) verbose: bool,
     /// Show only warnings and results

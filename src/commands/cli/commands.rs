@@ -28,7 +28,7 @@ use super::scale::ScaleArgs;
 #[derive(Debug, Parser)]
 #[command(name = "joinder", version)]
 #[command(
-    after_help = "Examples:\n  joinder doctor\n  joinder run join/first\n  joinder create cluster --control-plane-nodes 3\n\nTo write your own test:\n  joinder get workflow join/tutorial > my.yaml\n  joinder run my.yaml\n\nkinder's workflows run unchanged, and under the name `kinder`, joinder takes its commands too:\n  joinder test workflow regular.yaml ./artifacts\n\nExit codes: 0 passed, 100 failed, 102 inconclusive, 2 to 4 not started, 130 and 143 stopped"
+    after_help = "Examples:\n  joinder doctor\n  joinder run join/first\n  joinder create cluster --control-plane-nodes 3\n\nTo write your own test:\n  joinder get workflow join/tutorial > my.yaml\n  joinder run my.yaml\n\nUnder the name `kinder`, joinder takes kinder's commands. Its workflows run unchanged:\n  joinder run regular.yaml\n\nExit codes: 0 passed, 100 failed, 102 inconclusive, 2 to 4 not started, 130 and 143 stopped"
 )]
 pub(super) struct Cli {
     /// kinder's log level; joinder's own flag is `--verbose`
@@ -129,7 +129,7 @@ pub(super) enum Command {
     },
     /// Show a run's result and regenerate its report, draft an issue, or merge repeated runs
     #[command(
-        after_help = "Recreates all files from events.jsonl and prints the path of the report page. The verdicts do not change.\n\nExit codes of --rounds: 0 all have passed, 100 a round has failed, 102 a round is inconclusive or missing.\n\nExamples:\n  joinder report _artifacts/latest -v\n  joinder report _artifacts/latest --issue\n  joinder report --rounds _artifacts/rounds.jsonl"
+        after_help = "Recreates all files from events.jsonl and prints the path of the report page. The results do not change.\n\nExit codes of --rounds: 0 all have passed, 100 a round has failed, 102 a round is inconclusive or missing.\n\nExamples:\n  joinder report _artifacts/latest -v\n  joinder report _artifacts/latest --issue\n  joinder report --rounds _artifacts/rounds.jsonl"
     )]
     Report {
         /// Artifacts directory of a run, with events.jsonl in it

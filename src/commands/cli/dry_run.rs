@@ -44,7 +44,7 @@ pub(super) fn describe_plan(plan: &Plan, options: &ClusterOptions) -> String {
     for bug in &plan.known_bad {
         let _ = writeln!(
             text,
-            "  known bad: with the affected versions, task {:?} fails, {}",
+            "  known bug: with the affected versions, task {:?} fails, {}",
             bug.fails.step, bug.issue
         );
     }

@@ -52,10 +52,10 @@ impl SideVersion<'_> {
             PatchSource::Merged(versions) => {
                 let version = self.find_in(versions).ok_or_else(|| {
                     UsageError(format!(
-                        "no round in the ledgers has Kubernetes {given}; name the exact version"
+                        "no round in the results files has Kubernetes {given}; name the exact version"
                     ))
                 })?;
-                Ok(self.announce(version, "as in the ledgers"))
+                Ok(self.announce(version, "as in the results files"))
             }
             PatchSource::Image(name) => match self.find_in(&[read_version_of_image(name).await?]) {
                 Some(version) => Ok(self.announce(version, &format!("as in {name}"))),

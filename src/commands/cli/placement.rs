@@ -272,7 +272,7 @@ impl PlacementArgs {
 
         if let Some(path) = find_input_containing_output(&self.durations, &outputs) {
             return Err(UsageError(format!(
-                "--durations {}: this command appends to that ledger, so its parts would be divided differently; name a copy",
+                "--durations {}: this command appends to that file, so its shards would be divided differently; name a copy",
                 path.display()
             )));
         }

@@ -428,7 +428,7 @@ fn describe_candidate(comparison: &Comparison, side: Side) -> String {
         return format!("{version} in the image {image}");
     }
     match comparison.etcd_to_continue_with(side) {
-        Some(etcd) => format!("{version} with etcd {etcd}, as in the ledger"),
+        Some(etcd) => format!("{version} with etcd {etcd}, as in the results file"),
         None if comparison.is_quick => format!("{version} in any image of that release"),
         None => format!("{version} with the etcd that its kubeadm installs"),
     }

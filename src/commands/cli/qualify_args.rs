@@ -60,10 +60,10 @@ pub(super) struct QualifyArgs {
     /// Start no more tests after this time, which includes pulling and building images [default: run all tests]
     #[arg(long, value_name = "TIME", value_parser = parse_duration)]
     pub(super) budget: Option<DurationSpec>,
-    /// Folder for the page, the ledger and the logs [default: ./_artifacts/qualify-VERSION, or qualify-VERSION-custom with your own build]
+    /// Directory for the page, the results file and the logs [default: ./_artifacts/qualify-VERSION, or qualify-VERSION-custom with your own build]
     #[arg(long, value_name = "DIR")]
     pub(super) artifacts: Option<PathBuf>,
-    /// Run nothing, and print the page of these ledgers, which other machines have written
+    /// Run nothing, and print the page of these results files, which other machines have written
     #[arg(long, value_name = "FILE", num_args = 1.., conflicts_with_all = ["part", "on", "artifacts", "dry_run", "list"])]
     pub(super) merge: Vec<PathBuf>,
     /// What an inconclusive or incomplete comparison counts as [default: exit code 102]

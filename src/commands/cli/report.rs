@@ -24,7 +24,7 @@ pub(super) fn print_ledger_table(
     stderr::warn_each(&summary.warnings);
 
     if summary.table.is_empty() {
-        let message = "these files contain no rounds; --rounds takes the ledgers that `joinder run --repeat` writes";
+        let message = "these files contain no rounds; --rounds takes the results files that `joinder run --repeat` writes";
         return Err(EnvironmentError(message.into()).into());
     }
     match output {
@@ -99,7 +99,7 @@ fn run_folder(path: &Path) -> Result<PathBuf, EnvironmentError> {
         return Ok(folder.to_owned());
     }
     Err(EnvironmentError(format!(
-        "{} is not the directory of a run, into which the report is written; for a ledger, use --rounds",
+        "{} is not the directory of a run, into which the report is written; for a results file, use --rounds",
         path.display()
     )))
 }

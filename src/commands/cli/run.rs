@@ -249,7 +249,7 @@ fn select_part(
         None => renumber(&mut selected),
     }
     stderr::print(&format!(
-        "part {part}: {} of {total} cases, counting each round",
+        "shard {part}: {} of {total} cases, counting each round",
         selected.len()
     ));
     Ok(selected)
@@ -448,7 +448,7 @@ fn load_cases(
 /// Says why there is no case to run.
 fn explain_empty_selection(args: &RunArgs, placement: &Placement) -> String {
     if let Some(part) = placement.part() {
-        format!("part {part} has no cases left; nothing to run")
+        format!("shard {part} has no cases left; nothing to run")
     } else if let Some(dir) = &args.rounds.rerun_failed {
         format!("no case of {} failed; nothing to run", dir.display())
     } else {

@@ -323,7 +323,7 @@ fn explain_ineffective_fault(task_with_fault: &TaskLog, must_fail: bool) -> Opti
         .collect();
     if judgements.is_empty() {
         let failure = task_with_fault.failure();
-        return Some(failure.unwrap_or_else(|| "the fault has no verdict".to_owned()));
+        return Some(failure.unwrap_or_else(|| "the fault was not checked".to_owned()));
     }
     for judgement in judgements {
         if judgement.verdict != Verdict::Pass {

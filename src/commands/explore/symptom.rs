@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
-use joinder_model::event::Harm;
+use joinder_model::event::{CheckId, Harm};
 use joinder_model::text::style::one_line;
 use joinder_tasks::expect::{Difference, describe_differences};
 
@@ -94,7 +94,15 @@ impl Symptom {
             let step = warning.split(": ").next().unwrap_or(warning);
             return gist(step);
         }
-        gist(&self.failed_check)
+        self.gist_of_check()
+    }
+
+    /// A stored search may name an invariant with its number.
+    fn gist_of_check(&self) -> String {
+        match self.failed_check.split_once(": ") {
+            Some((name, actual)) => gist(&format!("{}: {actual}", CheckId::parse(name))),
+            None => gist(&self.failed_check),
+        }
     }
 
     /// Whether neither kubeadm nor a comparison with the good runs shows it.
@@ -111,7 +119,7 @@ impl Symptom {
             return self.severity <= other.severity;
         }
         if other.needs_expectations() {
-            return gist(&self.failed_check) == gist(&other.failed_check);
+            return self.gist_of_check() == other.gist_of_check();
         }
 
         let has_all_differences = other

@@ -280,12 +280,12 @@ impl<'a> Collector<'a> {
         // Kubernetes replaces a pod that was stopped from outside, so that is no reason for a warning.
         if end.exit_code == EXIT_TERMINATED {
             self.consumer.show(&format!(
-                "the pod of part {part_number} was stopped; its next one does what is left"
+                "the pod of shard {part_number} was stopped; its next one does what is left"
             ));
         } else {
             let last_line = end.last_output.lines().last().unwrap_or_default();
             self.consumer.warn(&format!(
-                "a pod of part {part_number} has ended with exit code {}: {last_line}",
+                "a pod of shard {part_number} has ended with exit code {}: {last_line}",
                 end.exit_code
             ));
         }
@@ -341,7 +341,7 @@ impl<'a> Collector<'a> {
             let pod = attempts.pod;
             let part_number = part_index + 1;
             self.consumer.warn(&format!(
-                "the pod {pod} of part {part_number} cannot be reached: {error}"
+                "the pod {pod} of shard {part_number} cannot be reached: {error}"
             ));
             self.parts[part_index].connection = Connection::GivenUp { pod };
         } else {
@@ -517,7 +517,7 @@ impl<'a> Collector<'a> {
             let Some(end) = part.into_own_exit() else {
                 let part_number = part_index + 1;
                 self.consumer
-                    .warn(&format!("part {part_number} has not finished: {reason}"));
+                    .warn(&format!("shard {part_number} has not finished: {reason}"));
                 continue;
             };
 

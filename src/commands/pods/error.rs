@@ -51,7 +51,7 @@ pub(crate) enum PodsError {
     )]
     OtherVersion { in_pod: String, here: String },
     #[error(
-        "the command has failed in the pod of part {part}, with exit code {exit_code}:\n{output}"
+        "the command has failed in the pod of shard {part}, with exit code {exit_code}:\n{output}"
     )]
     FailedInPod {
         part: usize,

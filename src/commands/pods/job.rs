@@ -187,7 +187,10 @@ impl PodJob {
     fn describe_start(&self, inbox: &Inbox) -> String {
         let name = &self.watched.name;
         if self.is_new {
-            format!("created the Job {name}; parts: {}", self.watched.part_count)
+            format!(
+                "created the Job {name}; shards: {}",
+                self.watched.part_count
+            )
         } else {
             let result_count = inbox.deliveries.len();
             format!("attached to the Job {name}; {result_count} results are already here")

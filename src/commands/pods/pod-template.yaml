@@ -1,4 +1,4 @@
-# The pod of one part. To change it, copy this file and name the copy with --pod-template.
+# The pod of one shard. To change it, copy this file and name the copy with --pod-template.
 spec:
   automountServiceAccountToken: false
   # time to remove a cluster

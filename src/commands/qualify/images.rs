@@ -86,7 +86,7 @@ async fn provide_release_image(
     match comparison.etcd_to_continue_with(side) {
         Some(etcd) => {
             (provider.on_progress)(&format!(
-                "{version} continues with etcd {etcd}, as in the ledger"
+                "{version} continues with etcd {etcd}, as in the results file"
             ));
             provider.node_image(Some(version), Some(etcd)).await
         }

@@ -128,18 +128,21 @@ impl fmt::Display for Exemption {
                 f,
                 "that needs Kubernetes 1.{OLDEST_COMPARED_MINOR} or newer"
             ),
-            Self::OtherPart => f.write_str("the first part does that"),
-            Self::OldLedger => f.write_str("the ledger is older than that comparison"),
+            Self::OtherPart => f.write_str("the first shard does that"),
+            Self::OldLedger => f.write_str("the results file is older than that comparison"),
         }
     }
 }
 
 impl fmt::Display for Gap {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        const ADVICE: &str = "run the qualification or its first part again, and keep all files kubeadm-* next to the ledger";
+        const ADVICE: &str = "run the qualification or its first shard again, and keep all files kubeadm-* next to the results file";
 
         match self {
-            Self::NotStored => write!(f, "no ledger has kubeadm-diff.json next to it; {ADVICE}"),
+            Self::NotStored => write!(
+                f,
+                "no results file has kubeadm-diff.json next to it; {ADVICE}"
+            ),
             Self::OtherBuild(path) => {
                 write!(f, "{} is about other builds; {ADVICE}", path.display())
             }

@@ -37,7 +37,7 @@ impl Receiver for RoundReceiver<'_> {
                 RoundOutcome::Failed => "failed",
             };
             self.show(&format!(
-                "part {}  {}  {}: {outcome}",
+                "shard {}  {}  {}: {outcome}",
                 delivery.part + 1,
                 round.kubernetes,
                 round.workflow_with_variables()

@@ -209,9 +209,9 @@ impl<'a> PageWriter<'a> {
         {
             format!("A test fails with {new} and has no result with {old} yet.")
         } else if comparison.mixes_builds {
-            "Inconclusive: the ledgers have several builds of one image. Merge only those of one build.".to_owned()
+            "Inconclusive: the results files have several builds of one image. Merge only those of one build.".to_owned()
         } else if comparison.has_unreadable_results() {
-            "A part of a ledger cannot be read, and may hide a problem.".to_owned()
+            "A part of a results file cannot be read, and may hide a problem.".to_owned()
         } else if without_result
             .iter()
             .any(|test| comparison.results(test, Side::New).inconclusive > 0)
@@ -364,7 +364,7 @@ impl<'a> PageWriter<'a> {
             let names = names.join(", ");
             let _ = writeln!(
                 text,
-                "- Not run, because they are newer than the ledger: {names}"
+                "- Not run, because they are newer than the results file: {names}"
             );
         }
         text
@@ -498,7 +498,7 @@ impl<'a> PageWriter<'a> {
         if missing > 0 {
             let _ = writeln!(
                 text,
-                "\nWarning: a part is missing or has not finished: {} did not run with both versions.",
+                "\nWarning: a shard is missing or has not finished: {} did not run with both versions.",
                 count_of(missing, "test")
             );
         }

@@ -200,7 +200,7 @@ impl RoundRunner<'_> {
         words.push(number.to_string());
         // Two parts may run the same test with the old version.
         if let Some(outbox) = self.outbox {
-            words.push(format!("part {}", outbox.assignment.part.number()));
+            words.push(format!("shard {}", outbox.assignment.part.number()));
         }
         words.join(" ")
     }

@@ -145,7 +145,7 @@ impl Receiver for CaseMerger<'_> {
     fn show_activity(&self, part: usize, text: Option<&str>) {
         self.activities.set(
             part,
-            text.map(|text| format!("part {}: {}", part + 1, text.trim())),
+            text.map(|text| format!("shard {}: {}", part + 1, text.trim())),
         );
     }
 }

@@ -61,7 +61,7 @@ impl Part {
 }
 
 #[derive(Debug, thiserror::Error)]
-#[error("write it as PART/PARTS, as in 2/6, with at most {MAX_PARTS} parts")]
+#[error("write it as PART/PARTS, as in 2/6, with at most {MAX_PARTS} shards")]
 pub struct ParsePartError;
 
 impl FromStr for Part {

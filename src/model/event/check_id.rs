@@ -9,7 +9,7 @@ const FAULTS_NAME: &str = "faults";
 const KNOWN_BAD_PREFIX: &str = "known bad: ";
 const BESIDES_KNOWN_BUG_NAME: &str = "besides the known bug";
 
-/// What a verdict is about. Records and reports hold it as a name, which [`CheckId::parse`] reads and `Display` writes.
+/// What a verdict is about. `Display` gives its name for people, and [`CheckId::stored_name`] that in JSON.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(into = "String", from = "String")]
 pub enum CheckId {
@@ -19,9 +19,9 @@ pub enum CheckId {
         /// The node, component or other part that is judged, if the expectation gives several verdicts.
         subject: Option<String>,
     },
-    /// An invariant: `I2 same-list`, `one-leader`.
+    /// An invariant: `same-list`.
     Invariant {
-        /// Only some invariants have a number.
+        /// Some invariants have a number in their stored name: `I2 same-list`.
         number: Option<u8>,
         /// Its name in workflows.
         name: String,
@@ -55,7 +55,7 @@ impl CheckId {
     }
 
     /// Reads the name of a check as a record stores it, such as `members`, `I2 same-list` or `fault ID`. Any text is
-    /// accepted, and displaying the result gives exactly that text again.
+    /// accepted, and is the stored name of the result.
     pub fn parse(name: &str) -> Self {
         if name == FAULTS_NAME {
             return Self::Faults;
@@ -100,10 +100,14 @@ impl CheckId {
         is_kebab_case(name).then(|| Self::invariant(number, name))
     }
 
-    /// Its name as a workflow writes it, which for an invariant is without the number.
-    pub fn workflow_name(&self) -> String {
+    /// Its name in records, results files and `-o json`, which other programs rely on.
+    pub fn stored_name(&self) -> String {
         match self {
-            Self::Invariant { name, .. } => name.clone(),
+            Self::Invariant {
+                number: Some(number),
+                name,
+            } => format!("I{number} {name}"),
+            Self::KnownBad { issue } => format!("{KNOWN_BAD_PREFIX}{issue}"),
             _ => self.to_string(),
         }
     }
@@ -144,7 +148,7 @@ impl CheckId {
 fn parse_invariant_label(label: &str) -> Option<u8> {
     let digits = label.strip_prefix('I')?;
     let number: u8 = digits.parse().ok()?;
-    // `I02` and `I+2` are refused, because they would be displayed as `I2`.
+    // `I02` and `I+2` are refused, because they would be stored as `I2`.
     (number.to_string() == digits).then_some(number)
 }
 
@@ -159,15 +163,11 @@ impl fmt::Display for CheckId {
                 Some(subject) => format!("{key} {subject}"),
                 None => key.to_string(),
             },
-            Self::Invariant { number, name } => match number {
-                Some(number) => format!("I{number} {name}"),
-                None => name.clone(),
-            },
             Self::Fault { id } => format!("{FAULT_PREFIX}{id}"),
             Self::Faults => FAULTS_NAME.to_owned(),
-            Self::KnownBad { issue } => format!("{KNOWN_BAD_PREFIX}{issue}"),
+            Self::KnownBad { issue } => format!("known bug {issue}"),
             Self::BesidesKnownBug => BESIDES_KNOWN_BUG_NAME.to_owned(),
-            Self::Other(name) => name.clone(),
+            Self::Invariant { name, .. } | Self::Other(name) => name.clone(),
         };
         // `pad` honours a width in the format string.
         f.pad(&text)
@@ -188,7 +188,7 @@ impl From<String> for CheckId {
 
 impl From<CheckId> for String {
     fn from(check: CheckId) -> Self {
-        check.to_string()
+        check.stored_name()
     }
 }
 
@@ -272,8 +272,14 @@ mod tests {
             ("", CheckId::Other(String::new())),
         ] {
             assert_eq!(CheckId::parse(name), check);
-            assert_eq!(check.to_string(), name);
+            assert_eq!(check.stored_name(), name);
         }
+    }
+
+    #[test]
+    fn people_get_no_number_and_one_name_for_a_known_bug() {
+        assert_eq!(CheckId::parse("I2 same-list").to_string(), "same-list");
+        assert_eq!(CheckId::parse("known bad: #1").to_string(), "known bug #1");
     }
 
     proptest::proptest! {

@@ -74,7 +74,7 @@ pub fn verdict_label(verdict: Verdict) -> &'static str {
     match verdict {
         Verdict::NotApplicable => "N/A",
         Verdict::Pass => "PASS",
-        Verdict::KnownFailure => "KNOWN",
+        Verdict::KnownFailure => "KNOWN BUG",
         Verdict::Inconclusive => "INCONCLUSIVE",
         Verdict::Fail => "FAIL",
     }

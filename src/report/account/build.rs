@@ -335,7 +335,7 @@ fn describe_requirement(failure: Failure<'_>) -> (String, Option<String>) {
             let key = judgement.name.expectation_key();
             let location = key.and_then(|key| lines?.expectations.get(key.as_str()).cloned());
             (
-                format!("{}: {}", judgement.name.workflow_name(), judgement.expected),
+                format!("{}: {}", judgement.name, judgement.expected),
                 location,
             )
         }
@@ -394,7 +394,7 @@ fn name_other_problems(case: &Case, first: Failure<'_>, others: &[Failure<'_>]) 
             {
                 continue;
             }
-            (Some(check), _) => case.strip_cluster_name(&check.judgement.name.workflow_name()),
+            (Some(check), _) => case.strip_cluster_name(&check.judgement.name.to_string()),
             (None, Some(task)) => format!("the step of {:?}", task.plan.name),
             (None, None) => continue,
         };

@@ -10,7 +10,7 @@
 //!   wrong. Both make a job red.
 //! - A known failure that occurred exactly as described is `<skipped>` with the issue.
 //! - An ignored failure is a pass, as in kinder, and `<system-out>` says what was ignored.
-//! - Invariants follow the tasks, as in `invariants / I2 same-list`; one that does not apply is skipped.
+//! - Invariants follow the tasks, as in `invariants / same-list`; one that does not apply is skipped.
 //! - A task that is running when the file is written is an `<error>`: the file only stays in that state if joinder was killed or
 //!   crashed, and that must not look like a pass. A task that has not started is skipped.
 

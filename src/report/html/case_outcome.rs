@@ -3,11 +3,12 @@
 use serde::Serialize;
 
 use super::badge::{Badge, StatusClass};
-use crate::case_queries::{invariant_names, is_ignored_failure, join_task_names, task_verdicts};
+use crate::case_queries::{describe_check_counts, invariant_names, join_task_names, task_verdicts};
 use crate::tolerated_failure::{ToleratedFailure, has_failed_as_expected, has_tolerated_failure};
 use joinder_model::event::Verdict;
 use joinder_model::state::{Case, CaseStatus, TaskRecord};
 use joinder_model::text::Account;
+use joinder_model::text::style::surround_nonempty;
 
 #[derive(Serialize)]
 pub(super) struct CaseOutcome {
@@ -67,63 +68,23 @@ impl CaseOutcome {
 
 /// The sentence below the title of a case's page, which sums up its result.
 fn describe_result(case: &Case) -> String {
-    let total = count_applicable_expectations(case);
+    let checks = surround_nonempty(" Checks: ", &describe_check_counts([case]), ".");
     match case.status() {
         CaseStatus::Failed => "The record does not show what has failed.".into(),
         CaseStatus::Stopped => {
             let unfinished = join_task_names(case, TaskRecord::is_unfinished);
             format!("Stopped before the end of: {unfinished}. The rest of the run is unknown.")
         }
-        CaseStatus::Inconclusive => describe_inconclusive(case),
-        CaseStatus::PassedWithLeftovers => format!(
-            "All {total} expectations passed; objects that could not be removed are listed below."
-        ),
-        CaseStatus::Passed if total == 0 && case.tasks.iter().any(has_tolerated_failure) => {
-            "Only ignored steps failed; there were no expectations.".into()
+        CaseStatus::Inconclusive => format!("Nothing that was recorded has failed.{checks}"),
+        CaseStatus::PassedWithLeftovers => {
+            format!("The objects that could not be removed are listed below.{checks}")
         }
-        CaseStatus::Passed if total == 0 => {
-            "All steps succeeded; there were no expectations.".into()
+        CaseStatus::Passed if !checks.is_empty() => checks.trim_start().to_owned(),
+        CaseStatus::Passed if case.tasks.iter().any(has_tolerated_failure) => {
+            "Only ignored failures; no check has passed.".into()
         }
-        CaseStatus::Passed => {
-            let known = case.count_verdicts(Verdict::KnownFailure);
-            let passed = total - known - count_ignored_failures(case);
-            format!("{passed} of {total} expectations passed.")
-        }
+        CaseStatus::Passed => "All steps succeeded; there were no checks.".into(),
     }
-}
-
-/// Sums up a case in which nothing has failed, but some checks are inconclusive. Invariants are
-/// only named if no expectation is inconclusive.
-fn describe_inconclusive(case: &Case) -> String {
-    let inconclusive_expectations = case.count_verdicts(Verdict::Inconclusive);
-    let invariants = invariant_names(case, Verdict::Inconclusive);
-    if inconclusive_expectations == 0 && !invariants.is_empty() {
-        return format!(
-            "Nothing failed, but invariants are inconclusive: {}.",
-            invariants.join(", ")
-        );
-    }
-
-    if inconclusive_expectations == 0 {
-        return "Nothing that was recorded has failed.".into();
-    }
-
-    let total = count_applicable_expectations(case);
-    format!(
-        "Nothing failed, but {inconclusive_expectations} of {total} expectations are inconclusive."
-    )
-}
-
-fn count_ignored_failures(case: &Case) -> usize {
-    task_verdicts(case)
-        .filter(|(task, check)| is_ignored_failure(task, check))
-        .count()
-}
-
-fn count_applicable_expectations(case: &Case) -> usize {
-    task_verdicts(case)
-        .filter(|(_, check)| check.judgement.verdict != Verdict::NotApplicable)
-        .count()
 }
 
 #[cfg(test)]
@@ -166,7 +127,7 @@ mod tests {
         );
         assert_eq!(
             sentence_for(&["ignoring"]),
-            "0 of 1 expectations passed. 1 failed but ignored."
+            "Only ignored failures; no check has passed. 1 failed but ignored."
         );
     }
 }

@@ -222,13 +222,13 @@ fn describe_exit_code(run: &RunState, case: &Case) -> String {
     }
 }
 
-/// How many invariants have each verdict, such as `12 held, 1 broken, 1 not applicable`.
+/// How many invariants have each verdict, such as `12 passed, 1 failed, 1 not applicable`.
 fn describe_invariant_counts(case: &Case) -> String {
     let count = |verdict| invariants_found(case, verdict).count();
     join_counts(&[
-        (count(Verdict::Pass), "held"),
-        (count(Verdict::Fail), "broken"),
-        (count(Verdict::KnownFailure), "known"),
+        (count(Verdict::Pass), "passed"),
+        (count(Verdict::Fail), "failed"),
+        (count(Verdict::KnownFailure), "with a known bug"),
         (count(Verdict::Inconclusive), "inconclusive"),
         (count(Verdict::NotApplicable), "not applicable"),
     ])

@@ -432,10 +432,7 @@ fn verdict_line(judgement: &Judgement, view: View) -> StyledLine {
             _ => actual.clone(),
         };
         // the summary and the report page contain the full text
-        truncate_to_width(
-            &format!("  {label} {}: {finding}", name.workflow_name()),
-            MAX_VERDICT_WIDTH,
-        )
+        truncate_to_width(&format!("  {label} {name}: {finding}"), MAX_VERDICT_WIDTH)
     };
     StyledLine::new(Tone::for_verdict(verdict), text)
 }

@@ -3,8 +3,10 @@
 use std::cmp::Reverse;
 
 use super::live_view::TerminalSize;
-use crate::case_queries::{describe_case_counts, is_one_of_several_cases, task_timeout};
-use joinder_model::event::{MemberMilestone, Verdict};
+use crate::case_queries::{
+    describe_case_counts, describe_check_counts, is_one_of_several_cases, task_timeout,
+};
+use joinder_model::event::MemberMilestone;
 use joinder_model::state::{Activity, Case, ClusterState, RunState, TaskRecord, TaskState};
 use joinder_model::text::style::{
     StyledLine, Tone, display_width, fit_to_width, make_printable, truncate_to_width,
@@ -270,7 +272,10 @@ fn describe_case_progress(case: &Case, now: Stamp) -> Vec<String> {
         count_ended_tasks(case),
         case.tasks.len()
     ));
-    parts.extend(describe_verdict_counts(case));
+    let checks = describe_check_counts([case]);
+    if !checks.is_empty() {
+        parts.push(format!("checks {checks}"));
+    }
 
     if is_one_of_several_cases(case) {
         parts.push(format!(
@@ -286,23 +291,6 @@ fn count_ended_tasks(case: &Case) -> usize {
         .iter()
         .filter(|task| matches!(task.state, TaskState::Ended { .. }))
         .count()
-}
-
-/// A text such as `2 failed` for each verdict that the case's expectations have got so far.
-fn describe_verdict_counts(case: &Case) -> Vec<String> {
-    let mut counts = Vec::new();
-    for (verdict, label) in [
-        (Verdict::Fail, "failed"),
-        (Verdict::Inconclusive, "inconclusive"),
-        (Verdict::KnownFailure, "known"),
-        (Verdict::Pass, "passed"),
-    ] {
-        let count = case.count_verdicts(verdict);
-        if count > 0 {
-            counts.push(format!("{count} {label}"));
-        }
-    }
-    counts
 }
 
 #[cfg(test)]

@@ -1,4 +1,4 @@
-//! The result of a run, printed at its end: where the time went, what has held, what has failed and why, and how to run a case again. Pure.
+//! The result of a run, printed at its end: where the time went, what has passed, what has failed and why, and how to run a case again. Pure.
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -11,8 +11,9 @@ use super::rows::{LABEL_WIDTH, account_lines, labelled_line};
 use crate::account::{account_of, describe_failed_check};
 use crate::artifacts::ArtifactsError;
 use crate::case_queries::{
-    describe_case_counts, expected_and_actual, invariant_names, invariants_found,
-    is_ignored_failure, is_one_of_several_cases, is_problem, join_task_names, task_verdicts,
+    describe_case_counts, describe_check_counts, expected_and_actual, invariant_names,
+    invariants_found, is_ignored_failure, is_one_of_several_cases, is_problem, join_task_names,
+    task_verdicts,
 };
 use crate::causes::explain_failure_causes;
 use crate::failed_calls::describe_failed_calls;
@@ -291,7 +292,6 @@ impl Summary<'_> {
         if self.is_verbose {
             self.add_checks_without_problem(case);
         } else {
-            self.add_count_of_passed_checks(case);
             self.add_verdicts_on_known_bugs(case);
         }
         // A fault or an expectation that was skipped makes a pass worth less.
@@ -317,27 +317,17 @@ impl Summary<'_> {
         }
     }
 
-    fn add_count_of_passed_checks(&mut self, case: &Case) {
-        let count = case.count_verdicts(Verdict::Pass) + invariant_names(case, Verdict::Pass).len();
-        let text = match count {
-            0 => return,
-            1 => "1 check (-v shows it)".to_owned(),
-            _ => format!("{count} checks (-v lists them)"),
-        };
-        self.add_line(Tone::Good, "held", &text);
-    }
-
     fn add_known_violations(&mut self, case: &Case) {
         for ExplainedVerdict { judgement, .. } in &case.invariants {
             if judgement.verdict == Verdict::KnownFailure {
                 let violation = case.strip_cluster_name(&judgement.actual);
                 let text = format!("{}: {violation}", judgement.name);
-                self.add_shortened(Tone::Faint, "known", &text);
+                self.add_shortened(Tone::Faint, verdict_label(judgement.verdict), &text);
             }
         }
     }
 
-    /// These invariants count as held, although there was harm.
+    /// These invariants count as passed, although there was harm.
     fn add_intended_harm(&mut self, case: &Case) {
         for ExplainedVerdict { judgement, .. } in &case.invariants {
             if judgement.shows_intended_harm {
@@ -357,14 +347,17 @@ impl Summary<'_> {
                 (CheckId::KnownBad { .. }, Verdict::Fail) => Tone::Bad,
                 _ => continue,
             };
-            self.add_shortened(tone, "bug", &judgement.actual);
+            self.add_shortened(tone, "known bug", &judgement.actual);
         }
     }
 
     fn add_checks_without_problem(&mut self, case: &Case) {
         self.add_expectations(case, Verdict::Pass);
-        self.add_list("held", &invariant_names(case, Verdict::Pass));
-        self.add_list("n/a", &describe_inapplicable_invariants(case));
+        self.add_list(Verdict::Pass, &invariant_names(case, Verdict::Pass));
+        self.add_list(
+            Verdict::NotApplicable,
+            &describe_inapplicable_invariants(case),
+        );
     }
 
     /// Adds the failures that are expected or ignored, and the known bugs that explain them.
@@ -524,10 +517,10 @@ impl Summary<'_> {
         }
     }
 
-    /// Adds one line that lists the items, unless the list is empty.
-    fn add_list(&mut self, label: &str, items: &[String]) {
-        if !items.is_empty() {
-            self.add_line(Tone::Faint, label, &items.join(", "));
+    /// Adds one line for the invariants with this verdict, if there are any.
+    fn add_list(&mut self, verdict: Verdict, invariants: &[String]) {
+        if !invariants.is_empty() {
+            self.add_line(Tone::Faint, verdict_label(verdict), &invariants.join(", "));
         }
     }
 
@@ -589,10 +582,11 @@ impl Summary<'_> {
         self.add_line(Tone::Bad, "result", &text);
     }
 
-    /// Adds the last line: the counts of tasks and verdicts, the run's duration, and its exit code.
+    /// Adds the last line: the counts of tasks and checks, the run's duration, and its exit code.
     fn add_result(&mut self, run_end: RunEnd, is_record_incomplete: bool) {
         let tasks = surround_nonempty("tasks ", &describe_task_counts(self.run), "; ");
-        let verdicts = surround_nonempty("verdicts ", &describe_verdict_counts(self.run), "; ");
+        let checks = describe_check_counts(&self.run.finished_cases);
+        let checks = surround_nonempty("checks ", &checks, "; ");
         let duration = human_duration(run_end.duration);
         let exit = self.describe_exit(run_end.exit_code, is_record_incomplete);
 
@@ -604,7 +598,7 @@ impl Summary<'_> {
         self.add_line(
             tone,
             "result",
-            &format!("{tasks}{verdicts}{duration}, {exit}"),
+            &format!("{tasks}{checks}{duration}, {exit}"),
         );
     }
 
@@ -614,9 +608,6 @@ impl Summary<'_> {
         match exit_code {
             // The cases have passed, but that cannot be verified, so joinder will exit with an error instead.
             0 if is_record_incomplete => "not counted as passed: its record is incomplete".into(),
-            0 if count_verdicts(self.run, Verdict::KnownFailure) > 0 => {
-                "exit code 0: only known failures".into()
-            }
             EXIT_SIGINT => format!("stopped by SIGINT, exit code {exit_code}"),
             EXIT_SIGTERM => format!("stopped by SIGTERM, exit code {exit_code}"),
             _ => format!("exit code {exit_code}"),
@@ -702,32 +693,6 @@ fn describe_task_counts(run: &RunState) -> String {
         (counts.skipped, "skipped"),
         (counts.stopped, "stopped"),
     ])
-}
-
-fn describe_verdict_counts(run: &RunState) -> String {
-    let cases = run.finished_cases.iter();
-    let violations = cases.flat_map(|case| case.invariants_with(Verdict::Fail));
-    join_counts(&[
-        (count_verdicts(run, Verdict::Pass), "passed"),
-        (
-            count_verdicts(run, Verdict::Fail) + violations.count(),
-            "failed",
-        ),
-        (count_verdicts(run, Verdict::Inconclusive), "inconclusive"),
-        (count_verdicts(run, Verdict::KnownFailure), "known"),
-    ])
-}
-
-/// How many expectations of all ended cases have this verdict. Failures that their task ignores are
-/// not counted.
-fn count_verdicts(run: &RunState, verdict: Verdict) -> usize {
-    let mut count = 0;
-    for (task, check) in run.finished_cases.iter().flat_map(task_verdicts) {
-        if check.judgement.verdict == verdict && !is_ignored_failure(task, check) {
-            count += 1;
-        }
-    }
-    count
 }
 
 /// Turns a table into lines of text, in which each column is as wide as its widest cell.

@@ -505,7 +505,7 @@ impl FailedTask<'_> {
         let only_expectations_failed = self.failures.iter().all(is_failed_expectation);
 
         if is_about_this_task && is_unspecific && only_expectations_failed {
-            "; the task has several expectations: put the verdict on the bug into `fails.error`, and name its consequences in `fails.also`"
+            "; the task has several expectations: put the check that shows the bug into `fails.error`, and name its consequences in `fails.also`"
         } else {
             ""
         }

@@ -1,4 +1,6 @@
 //! When a cluster is deleted or its case ends, etcd has a quorum and the API serves a write.
+//!
+//! Reason: `write-gap` only applies while there is a quorum.
 
 use std::sync::Arc;
 
@@ -24,7 +26,6 @@ pub(super) const INFO: InvariantInfo = InvariantInfo {
     evidence: "before the cluster is deleted or kept: a linearizable read from any member, and a write of the ConfigMap `joinder-probe` through the cluster's endpoint; in a watched cluster, only the members' statuses",
     tolerance: "30 s, or 10 s if a command deletes the cluster; not after a failed task, unless that is an installer",
     inconclusive_if: "a running node could not be asked and no other one succeeded, or it failed on a busy machine",
-    origin: "`write-gap` only applies while there is a quorum",
     advice: "look at the logs of etcd and the API servers, and at what the last tasks have changed",
     ..InvariantInfo::DEFAULTS
 };

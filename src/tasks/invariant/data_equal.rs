@@ -1,4 +1,6 @@
-//! I10: all voters have the same data: at the same revision and compacted revision, their hashes are equal.
+//! All voters have the same data: at the same revision and compacted revision, their hashes are equal.
+//!
+//! Upstream: etcd-io/etcd#13766, #14139.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -12,7 +14,6 @@ pub(super) const INFO: InvariantInfo = InvariantInfo {
     evidence: "each voter's `HashKV` at the end of each task, and every 10 s while there is no learner; compared where revision and compacted revision are equal",
     tolerance: "it differs twice in a row: a running compaction shows in one round only",
     inconclusive_if: "the voters were asked in a quiet cluster, and one of them gave no hash at all, or none the last two times; or their last hashes differed",
-    origin: "etcd-io/etcd#13766, #14139",
     needs_all_samples: true,
     needs_one_cluster: true,
     harm: Some(Harm::MembersDisagree),

@@ -1,4 +1,6 @@
 //! The cluster's DNS resolves the name of a Service for each node.
+//!
+//! Reason: a node is Ready without CoreDNS.
 
 use std::time::Duration;
 
@@ -14,7 +16,6 @@ pub(super) const INFO: InvariantInfo = InvariantInfo {
     evidence: "a query from each node to the Service `kube-dns`, which must return the cluster IP of `kubernetes.default`",
     tolerance: "2 min",
     inconclusive_if: "a node or the API could not be asked, or it failed on a busy machine",
-    origin: "a node is Ready without CoreDNS",
     advice: "look at the pods of CoreDNS, and at the Service kube-dns",
     ..InvariantInfo::DEFAULTS
 };

@@ -1,4 +1,6 @@
-//! I9: kubeadm only calls started voters. Requires a proxy between kubeadm and etcd.
+//! kubeadm only calls started voters. Requires a proxy between kubeadm and etcd.
+//!
+//! Upstream: kubernetes/kubeadm#3287.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -14,7 +16,6 @@ pub(super) const INFO: InvariantInfo = InvariantInfo {
     requirement: "kubeadm calls started voters only; it may ask a learner for its `Status`",
     evidence: "kubeadm's calls as the fault proxy saw them, and each voter's list",
     tolerance: "2 s around a promotion or a removal",
-    origin: "kubernetes/kubeadm#3287",
     excused_by_known_join_failure: true,
     needs_kubeadm_events: true,
     etcd_flags: &["advertise-client-urls"],

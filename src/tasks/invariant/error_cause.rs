@@ -1,5 +1,7 @@
-//! I12: a failed kubeadm reports the cause. Usually the true cause cannot be known, so only errors are judged that are empty, that only
+//! A failed kubeadm reports the cause. Usually the true cause cannot be known, so only errors are judged that are empty, that only
 //! report a timeout, or that blame the log of a member that never started.
+//!
+//! Upstream: kubernetes/kubeadm#3269.
 
 use super::{InvariantInfo, Rule, RuleContext, RuleResult, Violation};
 use joinder_model::event::upstream::etcd::Refusal;
@@ -13,7 +15,6 @@ pub(super) const INFO: InvariantInfo = InvariantInfo {
     requirement: "a kubeadm that fails names the cause, not the last symptom",
     evidence: "kubeadm's exit code and error line, and the member list: the error is not empty, not only the end of a wait, and does not blame the log of a member that never started",
     tolerance: "judged once a command",
-    origin: "kubernetes/kubeadm#3269",
     ends_tasks: false,
     excused_by_known_join_failure: true,
     needs_kubeadm_events: true,

@@ -1,4 +1,6 @@
 //! The etcd of a control plane that has joined refuses clients and peers without a certificate.
+//!
+//! Reason: whoever can use etcd can read every Secret.
 
 use super::{AfterJoin, InspectedJoin, InvariantInfo, JoinCheck, NoVerdict};
 
@@ -6,7 +8,6 @@ pub(super) const INFO: InvariantInfo = InvariantInfo {
     requirement: "a joined control-plane node's etcd refuses a client and a peer without a certificate",
     evidence: "a request for `/version` without a certificate, with and without TLS, on each socket on which the process listens",
     inconclusive_if: "etcd's sockets could not be found, or did not respond",
-    origin: "whoever can use etcd can read every Secret",
     needs_inspection: true,
     etcd_flags: &["client-cert-auth", "trusted-ca-file", "listen-client-urls"],
     ..InvariantInfo::DEFAULTS

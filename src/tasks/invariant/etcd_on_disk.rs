@@ -1,4 +1,6 @@
 //! The etcd of a control plane that has joined keeps its data on the node's disk.
+//!
+//! Reason: a member that loses its data with its container cannot start again.
 
 use super::{AfterJoin, InspectedJoin, InvariantInfo, JoinCheck, NoVerdict};
 use joinder_model::event::inspection::StoredFile;
@@ -8,7 +10,6 @@ pub(super) const INFO: InvariantInfo = InvariantInfo {
     evidence: "the database and the log that the process has open, followed through the mounts of its container to the node; before the cluster ends, whether those of any control-plane node's voter are deleted",
     tolerance: "memory, if the first control-plane node uses that too",
     inconclusive_if: "etcd's files could not be found",
-    origin: "a member that loses its data with its container cannot start again",
     needs_inspection: true,
     etcd_flags: &["data-dir"],
     ..InvariantInfo::DEFAULTS

@@ -1,4 +1,6 @@
 //! No member and no API server answers a read or a consistent list with a state from before an acknowledged write.
+//!
+//! Upstream: kubernetes/kubernetes#118501.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
@@ -14,7 +16,6 @@ pub(super) const INFO: InvariantInfo = InvariantInfo {
     evidence: "the values and revisions that joinder's clients read from each voter and through the endpoint, and a list from each API server once a second",
     tolerance: "writes whose loss is intended; a server that does not respond is left to the other invariants",
     inconclusive_if: "no read succeeded, the API answered reads but no list, or the reader of a voter or of its API server was silent",
-    origin: "kubernetes/kubernetes#118501",
     advice: "if etcd has gone back to older data, restart the API servers, and restore with `--bump-revision` and `--mark-compacted`",
     ends_tasks: false,
     needs_one_cluster: true,

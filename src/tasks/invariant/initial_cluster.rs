@@ -1,5 +1,7 @@
-//! I8: a joining member's `--initial-cluster` is the member list at the time it was added. Only checked at the join, because the manifest
+//! A joining member's `--initial-cluster` is the member list at the time it was added. Only checked at the join, because the manifest
 //! may change later, and etcd does not read the setting again.
+//!
+//! Upstream: kubernetes/kubeadm#2005, #2095.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -15,7 +17,6 @@ pub(super) const INFO: InvariantInfo = InvariantInfo {
     evidence: "`/etc/kubernetes/manifests/etcd.yaml` as written during `kubeadm join`, and the first list that holds the new member; a repeated join may have the current list",
     tolerance: "judged once a join",
     inconclusive_if: "a join succeeded, and its manifest or its member was not seen; or several members were added between two samples",
-    origin: "kubernetes/kubeadm#2005, #2095",
     needs_kubeadm_events: true,
     etcd_flags: &["initial-cluster", "name", "initial-advertise-peer-urls"],
     ..InvariantInfo::DEFAULTS

@@ -1,5 +1,7 @@
-//! I7: kubeadm's result of a join is true. A successful join has added a started voter that serves clients; a failed one
+//! kubeadm's result of a join is true. A successful join has added a started voter that serves clients; a failed one
 //! leaves no voter without a name, because that would be hard to repair.
+//!
+//! Upstream: kubernetes/kubeadm#3111, #3317; kubernetes/kubernetes#138403.
 
 use std::time::Duration;
 
@@ -15,7 +17,6 @@ pub(super) const INFO: InvariantInfo = InvariantInfo {
     evidence: "the ends of the step and of kubeadm, the member list, the member's own status",
     tolerance: "10 s; what a failed join has left is read 1 s after it",
     inconclusive_if: "no voter responded after a join",
-    origin: "kubernetes/kubeadm#3111, #3317; kubernetes/kubernetes#138403",
     excused_by_known_join_failure: true,
     needs_kubeadm_events: true,
     ..InvariantInfo::DEFAULTS

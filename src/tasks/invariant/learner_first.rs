@@ -1,4 +1,6 @@
 //! kubeadm adds a member as a learner. A new voter counts for the quorum before it runs, and a cluster of one stops until it does.
+//!
+//! Upstream: kubernetes/enhancements#3614.
 
 use std::collections::BTreeMap;
 
@@ -11,7 +13,6 @@ pub(super) const INFO: InvariantInfo = InvariantInfo {
     evidence: "the first list that holds the member",
     tolerance: "the feature gate `EtcdLearnerMode: false` of kubeadm 1.30 and 1.31; a member that was there before the join",
     inconclusive_if: "a join succeeded, and its member was not seen before it had started and voted",
-    origin: "kubernetes/enhancements#3614",
     needs_kubeadm_events: true,
     ..InvariantInfo::DEFAULTS
 };

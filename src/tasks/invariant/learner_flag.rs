@@ -1,4 +1,6 @@
-//! I5: a member and the other members' list agree on whether it is a learner.
+//! A member and the other members' list agree on whether it is a learner.
+//!
+//! Upstream: etcd-io/etcd#19557.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -14,8 +16,7 @@ pub(super) const INFO: InvariantInfo = InvariantInfo {
     requirement: "the member list and the member itself agree within 5s on whether it is a learner",
     evidence: "each member's status, and the list that changed last",
     tolerance: "5 s: a new voter responds as a learner until it has applied its promotion",
-    inconclusive_if: "no member responded while a list held it",
-    origin: "etcd-io/etcd#19557",
+    inconclusive_if: "no member responded while it was in a member list",
     needs_all_samples: true,
     harm: Some(Harm::Lag),
     ..InvariantInfo::DEFAULTS

@@ -1,4 +1,4 @@
-//! I4: no more learners than etcd allows. etcd enforces this itself; the useful part is how long each learner held the slot.
+//! No more learners than etcd allows. etcd enforces this itself; the useful part is how long each learner held the slot.
 
 use std::collections::BTreeMap;
 
@@ -12,7 +12,6 @@ pub(super) const INFO: InvariantInfo = InvariantInfo {
     requirement: "never more learners than etcd's `max-learners` (default: 1)",
     evidence: "each voter's list",
     inconclusive_if: "no voter returned a list",
-    origin: "etcd enforces it; the evidence shows how long each learner held the slot",
     needs_all_samples: true,
     ..InvariantInfo::DEFAULTS
 };

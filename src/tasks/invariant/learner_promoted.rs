@@ -1,4 +1,6 @@
 //! kubeadm promotes its learner before it goes on. If it does not, the node's API server cannot start, and kubeadm waits for minutes.
+//!
+//! Reason: the join would hang until kubeadm's own timeouts end it.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -14,7 +16,6 @@ pub(super) const INFO: InvariantInfo = InvariantInfo {
     evidence: "kubeadm's output after it has added the member, the member list, and the Raft index of the learner and of the voters",
     tolerance: "5 s in which the learner is in sync",
     inconclusive_if: "never: `truthful` reports a join whose member was not seen as a voter",
-    origin: "the join would hang until kubeadm's own timeouts end it",
     excused_by_known_join_failure: true,
     needs_kubeadm_events: true,
     needs_all_samples: true,

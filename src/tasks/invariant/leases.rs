@@ -1,4 +1,6 @@
 //! A scheduler and a controller manager hold their leases.
+//!
+//! Reason: their health checks also pass while they wait for a lease.
 
 use std::time::Duration;
 
@@ -16,7 +18,6 @@ pub(super) const INFO: InvariantInfo = InvariantInfo {
     evidence: "each Lease has a holder, who renews it while joinder watches",
     tolerance: "1 min",
     inconclusive_if: "the API could not be asked, or it failed on a busy machine",
-    origin: "their health checks also pass while they wait for a lease",
     advice: "look at the logs of the scheduler and the controller manager",
     ..InvariantInfo::DEFAULTS
 };

@@ -1,4 +1,6 @@
-//! I2: all voters have the same member list, once a change has had time to reach them.
+//! All voters have the same member list, once a change has had time to reach them.
+//!
+//! Upstream: etcd-io/etcd#19557, #20995.
 
 use std::time::Duration;
 
@@ -14,7 +16,6 @@ pub(super) const INFO: InvariantInfo = InvariantInfo {
     evidence: "each voter's own list: IDs, names, peer URLs, learner flags",
     tolerance: "two lists differ for 3 s, in two samples each: a change spreads with the log, and on two busy cores that has taken more than 1 s",
     inconclusive_if: "a control-plane node joined, but no two voters returned their lists, and no declared disagreement explains that",
-    origin: "etcd-io/etcd#19557, #20995",
     advice: "compare `etcdctl member list` on these nodes, and change no member until they agree",
     needs_all_samples: true,
     compares_nodes: true,

@@ -1,4 +1,6 @@
-//! I3: every member has a name soon after its join has ended.
+//! Every member has a name soon after its join has ended.
+//!
+//! Upstream: kubernetes-sigs/cluster-api#13221, kubernetes/kubeadm#3269.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -15,7 +17,6 @@ pub(super) const INFO: InvariantInfo = InvariantInfo {
     evidence: "the list that changed last; a peer URL shows which node a member belongs to",
     tolerance: "10 s after the node's `kubeadm join` has ended or the member was first seen, since the kubelet may still be starting it; without Kubernetes, 10 s after its process was seen to start",
     inconclusive_if: "no voter returned a list",
-    origin: "kubernetes-sigs/cluster-api#13221, kubernetes/kubeadm#3269",
     excused_by_known_join_failure: true,
     needs_kubeadm_events: true,
     needs_all_samples: true,

@@ -1,4 +1,6 @@
 //! No member raises an alarm: no space, or corrupt data.
+//!
+//! Upstream: etcd-io/etcd#13766.
 
 use super::{InvariantInfo, Rule, RuleContext, RuleResult, Violation};
 use joinder_model::event::upstream::etcd::Alarm;
@@ -8,7 +10,6 @@ pub(super) const INFO: InvariantInfo = InvariantInfo {
     requirement: "no member raises an alarm",
     evidence: "the errors in each member's status: `NOSPACE`, `CORRUPT`",
     inconclusive_if: "no member reported its status",
-    origin: "etcd-io/etcd#13766",
     needs_all_samples: true,
     harm: Some(Harm::Alarm),
     ..InvariantInfo::DEFAULTS

@@ -1,6 +1,8 @@
 //! No pod of kubeadm's is crash-looping.
 //!
 //! The container runtimes are asked, because the API shows the pods of a new node late, and a crashing container as running.
+//!
+//! Reason: the other control-plane nodes hide a component that fails on one.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -21,7 +23,6 @@ pub(super) const INFO: InvariantInfo = InvariantInfo {
     evidence: "the containers of the static pods, kube-proxy and CoreDNS, as each node's runtime lists them",
     tolerance: "earlier restarts, if the container then runs for 5 s for each, up to 30 s; it fails when it has crashed twice more, or after 6 min",
     inconclusive_if: "a node could not be asked, or it failed on a busy machine",
-    origin: "the other control-plane nodes hide a component that fails on one",
     advice: "look at the log of that pod",
     ..InvariantInfo::DEFAULTS
 };

@@ -1,4 +1,6 @@
 //! The etcd of a voter that has served does not crash while it is in the member list.
+//!
+//! Reason: the kubelet restarts etcd within seconds, and the other voters hide that.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -17,7 +19,6 @@ pub(super) const INFO: InvariantInfo = InvariantInfo {
     evidence: "how each etcd process has ended, according to the container runtime, systemd or joinder's agent, and its last log lines",
     tolerance: "an end on SIGTERM or with its node is no crash; 3 s for the removal of its member to show; a crash stops no task",
     inconclusive_if: "a voter's etcd has started again, and nobody has reported how it had ended",
-    origin: "the kubelet restarts etcd within seconds, and the other voters hide that",
     advice: "look at the node's memory, and at the end of that etcd's log: below `nodes` in the artifacts, or for kind's nodes in `kind export logs`",
     ends_tasks: false,
     needs_all_samples: true,

@@ -1,4 +1,4 @@
-//! I13: the clean-up leaves nothing behind. Only the last one of a case counts, because earlier ones may have failed.
+//! The clean-up leaves nothing behind. Only the last one of a case counts, because earlier ones may have failed.
 
 use super::{InvariantInfo, Rule, RuleContext, RuleResult, Violation};
 use joinder_model::event::{Event, EventRecord};
@@ -7,7 +7,6 @@ pub(super) const INFO: InvariantInfo = InvariantInfo {
     number: Some(13),
     requirement: "the clean-up leaves nothing behind",
     evidence: "the last clean-up of the case",
-    origin: "its exit code is 101 if nothing else fails",
     ..InvariantInfo::DEFAULTS
 };
 

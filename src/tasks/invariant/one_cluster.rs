@@ -1,4 +1,6 @@
-//! I1: all running members have the same cluster ID and history, including those that are in no member list, and no installer replaces its cluster.
+//! All running members have the same cluster ID and history, including those that are in no member list, and no installer replaces its cluster.
+//!
+//! Upstream: k0sproject/k0s#5149, gardener/etcd-druid#361, etcd-io/etcd#19307.
 
 use std::collections::BTreeSet;
 
@@ -14,7 +16,6 @@ pub(super) const INFO: InvariantInfo = InvariantInfo {
     evidence: "the cluster ID in the status of each member, including those in no member list; a leader that does not list a running member, if that one leads too or has log entries that the leader lacks; for an installer or a task with `watchKubeadm`, a second `kubeadm init` after which etcd's log begins again",
     tolerance: "3 s for two histories with the same ID; an installer may repeat an `init` that has failed",
     inconclusive_if: "no member reported a cluster ID",
-    origin: "k0sproject/k0s#5149, gardener/etcd-druid#361, etcd-io/etcd#19307",
     advice: "keep an installer from resetting a node that still has the cluster's data",
     needs_all_samples: true,
     etcd_flags: &[

@@ -1,4 +1,6 @@
 //! No term has two leaders.
+//!
+//! Reason: Raft's election safety.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -13,7 +15,6 @@ pub(super) const INFO: InvariantInfo = InvariantInfo {
     evidence: "leader and term in each member's status, for the last 64 terms",
     tolerance: "3 s, because etcd reports the term of its last applied entry. After a change of leader, they begin with the member's next commit. A member is not judged while another reports the same leader with a later term",
     inconclusive_if: "no member named a leader",
-    origin: "Raft's election safety",
     needs_all_samples: true,
     needs_one_cluster: true,
     harm: Some(Harm::SecondCluster),

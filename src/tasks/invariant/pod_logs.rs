@@ -1,4 +1,6 @@
 //! `kubectl logs` works through each API server, for which the API server has to call the kubelets.
+//!
+//! Upstream: kubernetes/kubeadm#3310.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -20,7 +22,6 @@ pub(super) const INFO: InvariantInfo = InvariantInfo {
     evidence: "the request of `kubectl logs`, for one of kubeadm's pods on each node that has any",
     tolerance: "1 min; [a known bug of mixed versions](#a-ready-cluster-can-be-used)",
     inconclusive_if: "a node or the API could not be asked, or it failed on a busy machine",
-    origin: "kubernetes/kubeadm#3310",
     advice: "check the way from that API server to the kubelet's port 10250: its client certificate, a proxy and NO_PROXY, and firewalls",
     ..InvariantInfo::DEFAULTS
 };

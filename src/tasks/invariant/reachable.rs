@@ -1,4 +1,6 @@
 //! The other control planes reach a control plane that has joined at the URLs that it advertises.
+//!
+//! Reason: later joins, upgrades and resets use these URLs.
 
 use std::net::IpAddr;
 
@@ -11,7 +13,6 @@ pub(super) const INFO: InvariantInfo = InvariantInfo {
     evidence: "a TLS handshake from each working control-plane node with the URLs in etcd's member list, in the pods' annotations, and of the API server; before the cluster ends, with the peer URLs of their voters",
     tolerance: "10 s; no response while an `outage`, `api-outage` or `disruption` of a control-plane node is intended",
     inconclusive_if: "the URLs could not be read, another control-plane node could not be asked, or there was no response on a busy machine",
-    origin: "later joins, upgrades and resets use these URLs",
     needs_inspection: true,
     etcd_flags: &[
         "advertise-client-urls",

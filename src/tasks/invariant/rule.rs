@@ -7,7 +7,7 @@ use joinder_model::event::{EventRecord, Harm};
 #[derive(Debug)]
 #[expect(clippy::struct_excessive_bools, reason = "each is a fact of its own")]
 pub struct InvariantInfo {
-    /// The number before its name in verdicts, as in `I2 same-list`. Not all have one.
+    /// The number in its stored name, as in `I2 same-list`. A new invariant gets none.
     pub number: Option<u8>,
     /// What must hold.
     pub requirement: &'static str,
@@ -17,8 +17,6 @@ pub struct InvariantInfo {
     pub tolerance: &'static str,
     /// When its verdict is inconclusive.
     pub inconclusive_if: &'static str,
-    /// The issues or rules behind it.
-    pub origin: &'static str,
     /// What to do about a violation. Needed if the account also tells how to turn the invariant off.
     pub advice: &'static str,
     /// The harm that a violation shows, done in the last seconds to the nodes that it names. A violation may tell its own instead.
@@ -52,7 +50,6 @@ impl InvariantInfo {
         evidence: "",
         tolerance: "none",
         inconclusive_if: "never",
-        origin: "",
         advice: "look for the reason in the nodes' logs",
         harm: None,
         ends_tasks: true,

@@ -1,4 +1,6 @@
 //! A control plane that has joined has the cluster's CAs and keys, and certificates like those of the first one.
+//!
+//! Reason: `join` downloads the shared keys, and signs the other certificates itself.
 
 use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv6Addr};
@@ -17,7 +19,6 @@ pub(super) const INFO: InvariantInfo = InvariantInfo {
     evidence: "each certificate's subject, names, usages, issuer, key and lifetime; the fingerprints of the CAs and of the service account key",
     tolerance: "[what may differ](#what-may-differ)",
     inconclusive_if: "the files or kubeadm's configuration could not be read",
-    origin: "`join` downloads the shared keys, and signs the other certificates itself",
     advice: "give the node the CAs and sa.key of the first one before it joins, or let kubeadm copy them with --upload-certs",
     needs_inspection: true,
     compares_nodes: true,

@@ -1,4 +1,6 @@
 //! A control plane that has joined has the same files as the first one, with the same permissions and owners.
+//!
+//! Reason: the CIS Kubernetes Benchmark, section 1.1.
 
 use super::comparison::{ControlPlanePair, short_path};
 use super::{AfterJoin, InspectedJoin, InvariantInfo, JoinCheck, NoVerdict};
@@ -14,7 +16,6 @@ pub(super) const INFO: InvariantInfo = InvariantInfo {
     evidence: "manifests, kubeconfigs, certificates, keys, the kubelet's files and etcd's data directory: whether they exist and are valid, their modes and owners",
     tolerance: "[what may differ](#what-may-differ)",
     inconclusive_if: "the files could not be read",
-    origin: "the CIS Kubernetes Benchmark, section 1.1",
     advice: "compare /etc/kubernetes on both nodes, and what has written to it besides kubeadm",
     needs_inspection: true,
     compares_nodes: true,

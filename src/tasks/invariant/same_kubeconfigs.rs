@@ -1,4 +1,6 @@
 //! The kubeconfigs of a control plane that has joined lead to the same servers, as the same users, as those of the first one.
+//!
+//! Reason: a component that uses another node's API server fails with that node.
 
 use super::comparison::{
     ControlPlanePair, advertised_address, describe_set_difference, short_path,
@@ -13,7 +15,6 @@ pub(super) const INFO: InvariantInfo = InvariantInfo {
     evidence: "the server, the CA, the certificate and the names of all other settings in each `/etc/kubernetes/*.conf`",
     tolerance: "[what may differ](#what-may-differ)",
     inconclusive_if: "the files or kubeadm's configuration could not be read",
-    origin: "a component that uses another node's API server fails with that node",
     advice: "compare the kubeconfigs in /etc/kubernetes on both nodes",
     needs_inspection: true,
     compares_nodes: true,

@@ -1,4 +1,6 @@
 //! The kubelet of a control plane that has joined is configured like the first one's.
+//!
+//! Reason: `init` writes them from its own configuration, `join` from the one in the cluster.
 
 use super::comparison::{AllowedDifferences, ControlPlanePair, FieldPath};
 use super::{AfterJoin, InspectedJoin, InvariantInfo, JoinCheck, NoVerdict};
@@ -10,7 +12,6 @@ pub(super) const INFO: InvariantInfo = InvariantInfo {
     evidence: "`config.yaml`, `instance-config.yaml` and `kubeadm-flags.env` in `/var/lib/kubelet`",
     tolerance: "[what may differ](#what-may-differ)",
     inconclusive_if: "the files or the cluster's `KubeletConfiguration` could not be read",
-    origin: "`init` writes them from its own configuration, `join` from the one in the cluster",
     advice: "compare /var/lib/kubelet/config.yaml and kubeadm-flags.env on both nodes, and the patches of the join",
     needs_inspection: true,
     compares_nodes: true,

@@ -1,4 +1,6 @@
 //! The Node object of a control plane that has joined is marked as a control plane, like the first one's.
+//!
+//! Reason: without them, ordinary pods run next to etcd, and `kubeadm upgrade` does not find the node.
 
 use std::collections::BTreeSet;
 
@@ -13,7 +15,6 @@ pub(super) const INFO: InvariantInfo = InvariantInfo {
     evidence: "the Node objects",
     tolerance: "[what may differ](#what-may-differ)",
     inconclusive_if: "a Node object could not be read",
-    origin: "without them, ordinary pods run next to etcd, and `kubeadm upgrade` does not find the node",
     advice: "compare both Nodes with `kubectl describe node`, and the `nodeRegistration` of the join",
     needs_inspection: true,
     compares_nodes: true,

@@ -1,4 +1,6 @@
 //! A control plane that has joined runs the same static pods as the first one.
+//!
+//! Reason: `init` and `join` write them with different code.
 
 use serde_json::Value;
 
@@ -11,7 +13,6 @@ pub(super) const INFO: InvariantInfo = InvariantInfo {
     evidence: "the manifests of etcd, the API server, the controller manager and the scheduler, field by field",
     tolerance: "[what may differ](#what-may-differ)",
     inconclusive_if: "the files or kubeadm's configuration could not be read",
-    origin: "`init` and `join` write them with different code",
     advice: "compare the saved manifests of both nodes, and the patches of the join",
     needs_inspection: true,
     compares_nodes: true,

@@ -1,4 +1,6 @@
 //! The API server and the etcd of a control plane that has joined each serve a write.
+//!
+//! Reason: `/readyz` does not write, and a load balancer hides one API server that cannot.
 
 use super::{AfterJoin, InspectedJoin, InvariantInfo, JoinCheck, NoVerdict};
 
@@ -7,7 +9,6 @@ pub(super) const INFO: InvariantInfo = InvariantInfo {
     evidence: "a write of the key `joinder/probe` to its member, and of the ConfigMap `joinder-probe` to its API server, with its own credentials",
     tolerance: "10 s; no response while an `outage`, `api-outage` or `disruption` of a control-plane node is intended",
     inconclusive_if: "the node could not be asked, or there was no response on a busy machine",
-    origin: "`/readyz` does not write, and a load balancer hides one API server that cannot",
     needs_inspection: true,
     ..InvariantInfo::DEFAULTS
 };

@@ -1,4 +1,6 @@
 //! A Service answers from each node.
+//!
+//! Reason: a node is Ready without kube-proxy.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -13,7 +15,6 @@ pub(super) const INFO: InvariantInfo = InvariantInfo {
     evidence: "a TCP connection from each node to the cluster IP of the Service `kubernetes`",
     tolerance: "2 min",
     inconclusive_if: "a node or the API could not be asked, or it failed on a busy machine",
-    origin: "a node is Ready without kube-proxy",
     advice: "look at the pod of kube-proxy on that node",
     ..InvariantInfo::DEFAULTS
 };

@@ -18,7 +18,7 @@ pub struct Invariants {
     /// Invariants that are not checked.
     #[serde(default)]
     pub off: Vec<Invariant>,
-    /// Invariants that must be violated at some time: the case fails if one of them holds.
+    /// Invariants that must be violated at some time: the case fails if one of them passes.
     #[serde(default)]
     pub violated: Vec<Invariant>,
     /// kinder's workflows reset nodes in any order, and cannot declare that.
@@ -92,7 +92,6 @@ impl Invariant {
         }
     }
 
-    /// Its name in verdicts, which includes its number if it has one: `I2 same-list`.
     pub fn check_id(self) -> CheckId {
         CheckId::invariant(self.info().number, self.as_str())
     }
@@ -127,10 +126,7 @@ mod tests {
                 serde_json::to_value(invariant).expect("json"),
                 invariant.as_str()
             );
-            assert_eq!(
-                invariant.check_id().to_string().rsplit(' ').next(),
-                Some(invariant.as_str())
-            );
+            assert_eq!(invariant.check_id().to_string(), invariant.as_str());
         }
     }
 

@@ -1,4 +1,6 @@
 //! The leader only changes for a reason.
+//!
+//! Reason: joins were measured to change no leader; kubeadm's own tests allow one change.
 
 use std::time::Duration;
 
@@ -12,7 +14,6 @@ pub(super) const INFO: InvariantInfo = InvariantInfo {
     evidence: "the highest term in which a voter names a leader",
     tolerance: "a cause counts from 15 s before to 3 s after the change: a member that stopped or started responding, a voter that never started, a reset, an intended `lag` or `outage`, `moveLeader`",
     inconclusive_if: "no voter named a leader",
-    origin: "joins were measured to change no leader; kubeadm's own tests allow one change",
     needs_kubeadm_events: true,
     needs_all_samples: true,
     needs_one_cluster: true,

@@ -1,4 +1,6 @@
-//! I11: each task ends by itself within its limit, except tasks whose failure is ignored or known.
+//! Each task ends by itself within its limit, except tasks whose failure is ignored or known.
+//!
+//! Upstream: k3s-io/k3s#12794.
 
 use super::{InvariantInfo, Rule, RuleContext, RuleResult, Violation};
 use joinder_model::event::{Event, EventRecord, Outcome};
@@ -8,7 +10,6 @@ pub(super) const INFO: InvariantInfo = InvariantInfo {
     number: Some(11),
     requirement: "every task ends by itself within its `timeout`",
     evidence: "how the tasks ended, except those whose failure is ignored or known",
-    origin: "k3s-io/k3s#12794",
     ends_tasks: false,
     ..InvariantInfo::DEFAULTS
 };

@@ -1,4 +1,6 @@
-//! I6: while there is a quorum, writes are acknowledged. Judged by joinder's own clients, so it cannot be observed without `load`.
+//! While there is a quorum, writes are acknowledged. Judged by joinder's own clients, so it cannot be observed without `load`.
+//!
+//! Reason: with two voters instead of one, every write needs both.
 
 use std::time::Duration;
 
@@ -16,7 +18,6 @@ pub(super) const INFO: InvariantInfo = InvariantInfo {
     evidence: "calls of joinder's own clients, and the members' statuses",
     tolerance: "counted from the latest of: the first write that waits, the last acknowledgement, 5 s after a member came or went, or an intended `lag`",
     inconclusive_if: "the clients ran, and no write was acknowledged, or the writer of a voter was silent",
-    origin: "with two voters instead of one, every write needs both",
     needs_all_samples: true,
     needs_one_cluster: true,
     harm: Some(Harm::Lag),

@@ -1,4 +1,6 @@
 //! etcd still has each write that it has acknowledged to joinder's clients.
+//!
+//! Upstream: etcd-io/etcd#14370.
 
 use std::time::Duration;
 
@@ -22,7 +24,6 @@ pub(super) const INFO: InvariantInfo = InvariantInfo {
     evidence: "all keys of joinder's clients, read back before the cluster ends, before a task that discards writes, stops a member, has a fault or declares harm, and after one that has failed or has changed members; in a watched cluster every 10 s",
     tolerance: "30 s for etcd to respond, less what `alive-at-end` has waited; one attempt during an intended outage; the read before a stop, a fault or declared harm is skipped after 5 s, or after 1 s if a member is already down or slow on purpose; not after a split that `off` or `violated` accepts, because the keys may be read from the wrong cluster",
     inconclusive_if: "no write was acknowledged; or the keys could not be read, and that is no matter for `alive-at-end`",
-    origin: "etcd-io/etcd#14370",
     advice: "look for `unsafe-no-fsync`, a disk that ignores fsync, or a member that began a cluster from old data",
     ends_tasks: false,
     ..InvariantInfo::DEFAULTS

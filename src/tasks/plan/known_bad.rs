@@ -96,7 +96,7 @@ fn check_task_can_fail(
         findings.report_with_help(
             &fails_path.key("step"),
             message,
-            "remove `ignoreError`: a known failure does not make the run fail",
+            "remove `ignoreError`: a known bug does not make the run fail",
         );
     }
 

@@ -117,7 +117,7 @@ impl TaskCounts {
             !has_case_failed && *failed == 0 && passed + skipped == *total && has_complete_record;
         let result = if is_success { "SUCCESS!" } else { "FAIL!" };
         let advice = if *has_case_failed && passed + skipped == *total {
-            "no task has failed, but an invariant has not held; see junit_runner.xml and report.html"
+            "no task has failed, but an invariant has not passed; see junit_runner.xml and report.html"
         } else {
             "see junit_runner.xml and task logs files for more details"
         };

@@ -19,7 +19,7 @@ use super::store;
 use crate::runner::Conclusion;
 
 const MAX_CHANGES_AT_TOP: usize = 5;
-const LOST_FILE: &str = "a file kubeadm-* next to the ledger is missing or damaged";
+const LOST_FILE: &str = "a file kubeadm-* next to the results file is missing or damaged";
 
 /// Which changes fail unless they are accepted.
 #[derive(Clone, Debug, Default)]

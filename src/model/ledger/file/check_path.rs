@@ -17,7 +17,7 @@ pub struct CheckPath(String);
 
 impl CheckPath {
     pub(super) fn for_check(task_name: &str, check: &CheckId) -> Self {
-        Self(format!("{task_name}{SEPARATOR}{check}"))
+        Self(format!("{task_name}{SEPARATOR}{}", check.stored_name()))
     }
 
     pub(crate) fn as_str(&self) -> &str {
@@ -56,7 +56,13 @@ impl From<&str> for CheckPath {
 
 impl fmt::Display for CheckPath {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.0)
+        match self.check_id() {
+            Some(check) => {
+                let task_and_separator = self.0.strip_suffix(&check.stored_name());
+                write!(f, "{}{check}", task_and_separator.unwrap_or_default())
+            }
+            None => f.write_str(&self.0),
+        }
     }
 }
 
@@ -76,5 +82,13 @@ mod tests {
             assert_eq!(path.check_id(), Some(check));
         }
         assert_eq!(CheckPath::from("join").check_id(), None);
+    }
+
+    #[test]
+    fn the_number_of_an_invariant_is_stored_but_not_shown() {
+        let path = CheckPath::for_check("invariants", &CheckId::parse("I3 started"));
+
+        assert_eq!(path.as_str(), "invariants / I3 started");
+        assert_eq!(path.to_string(), "invariants / started");
     }
 }

@@ -87,7 +87,7 @@ pub(super) fn describe_skipped_numbers(rounds: &[LedgerEntry]) -> Vec<String> {
             .find(|(expected, number)| expected < *number)
         {
             sentences.push(format!(
-                "round {missing} of {case} is missing; name the ledgers of all parts"
+                "round {missing} of {case} is missing; name the results files of all shards"
             ));
         }
     }
@@ -135,7 +135,7 @@ impl<'a> SplitRun<'a> {
         let first_absent =
             (1..=parts_with_rounds).find(|number| !self.parts.contains_key(number))?;
 
-        let name = format!("part {first_absent}/{}", planned.count);
+        let name = format!("shard {first_absent}/{}", planned.count);
         Some(
             match parts_with_rounds.saturating_sub(self.parts.len() + 1) {
                 0 => format!("{name} is missing"),
@@ -159,7 +159,7 @@ impl RecordedPart<'_> {
             return None;
         }
         Some(format!(
-            "part {number}/{count} has only {recorded} of its {rounds} rounds"
+            "shard {number}/{count} has only {recorded} of its {rounds} rounds"
         ))
     }
 }

@@ -161,7 +161,7 @@ impl LedgerReader {
             self.contents.is_incomplete = true;
         } else if let Some(cause) = skipped.why_not_a_ledger() {
             warnings.push(format!(
-                "{name} is not a ledger: none of its lines is a round ({cause}); \
+                "{name} is not a results file: none of its lines is a round ({cause}); \
                  {NAME_A_LEDGER_ADVICE}"
             ));
         } else {
@@ -196,7 +196,7 @@ fn refuse_folder(path: &Path) -> io::Result<()> {
 
     let ledger = path.join("rounds.jsonl");
     let advice = if ledger.is_file() {
-        format!("name the ledger in it: {}", ledger.display())
+        format!("name the results file in it: {}", ledger.display())
     } else {
         NAME_A_LEDGER_ADVICE.to_owned()
     };
@@ -271,7 +271,7 @@ fn parse_entry(bytes: &[u8], is_line_complete: bool) -> Result<LedgerEntry, Skip
     if entry.outcome == RoundOutcome::Failed && entry.reasons.is_empty() {
         entry.reasons.push(Reason {
             check: "unknown".into(),
-            actual: "the ledger has no reason".into(),
+            actual: "the results file has no reason".into(),
             has_bug_shown: None,
         });
     }

@@ -88,7 +88,7 @@ fn a_folder_and_another_kind_of_file_get_advice() {
         .to_string();
     assert!(
         error.ends_with(&format!(
-            "is a directory; name the ledger in it: {}",
+            "is a directory; name the results file in it: {}",
             path.display()
         )),
         "{error}"

@@ -33,7 +33,7 @@ impl LedgerWriter {
         // For the files that joinder reads, `-` means standard input.
         if path == Path::new("-") {
             return Err(io::Error::other(
-                "a ledger is a file that runs append to; name one",
+                "--ledger takes a file that runs append to; name one",
             ));
         }
         // This refuses anything but a regular file. Opening a FIFO, for example, could block.
@@ -42,12 +42,12 @@ impl LedgerWriter {
         let log = AppendLog::open(path)?;
         if !input::is_plain_utf8(&File::open(path)?)? {
             return Err(io::Error::other(
-                "rounds cannot be appended to a compressed or UTF-16 ledger; name a new file, and merge both",
+                "rounds cannot be appended to a compressed or UTF-16 file; name a new file, and merge both",
             ));
         }
         if !may_be_ledger(path)? {
             return Err(io::Error::other(
-                "it exists, and is not a ledger; name a ledger or a new file",
+                "it exists, and is not a results file; name one, or a new file",
             ));
         }
         Ok(Self {

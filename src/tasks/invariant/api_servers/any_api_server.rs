@@ -2,6 +2,8 @@
 //!
 //! An API server also answers 401 or 500 while it lacks etcd. So an error only counts if the same server has read from etcd before and
 //! after it, and if it lasts.
+//!
+//! Upstream: siderolabs/talos#9609, k3s-io/k3s#13598.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -29,7 +31,6 @@ pub(in crate::invariant) const INFO: InvariantInfo = InvariantInfo {
     evidence: "a service account token and a Secret from each API server that responds, with the probes of a Ready cluster and before the cluster ends; then also a list of each resource in its discovery",
     tolerance: "10 s; API servers of different versions may have different resources; aggregated APIs and conversion webhooks are not judged; not applicable after a split, or if all API servers forbid the probe's objects",
     inconclusive_if: "an API server that reads from etcd did not answer one of these requests, unless a task has failed, a fault is active or etcd has an alarm",
-    origin: "siderolabs/talos#9609, k3s-io/k3s#13598",
     advice: "compare the API servers' flags, service account keys and encryption configurations, and look for the error in their logs",
     only_fails_by_wrong_answer: true,
     ends_tasks: false,

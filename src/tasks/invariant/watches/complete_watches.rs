@@ -1,4 +1,6 @@
 //! Each watch of a member or an API server delivers each event once and in order, and keeps up with its server.
+//!
+//! Upstream: kubernetes/kubernetes#118501; etcd-io/etcd#15271, #20221.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -23,7 +25,6 @@ pub(in crate::invariant) const INFO: InvariantInfo = InvariantInfo {
     evidence: "what a watcher on each voter and each API server gets, compared by revision with the acknowledged writes and with the other watchers",
     tolerance: "410 or a compaction, after which the watcher lists again; 10 s to deliver what the server's own reads have; [two known bugs of etcd](#clients-get-right-answers)",
     inconclusive_if: "a watcher was silent, or a server that served other clients accepted no watch for 1 min; or a watch did not converge on a busy machine",
-    origin: "kubernetes/kubernetes#118501; etcd-io/etcd#15271, #20221",
     advice: "if etcd has gone back to older data, restart all its clients, or restore with `--bump-revision` and `--mark-compacted`",
     ends_tasks: false,
     needs_one_cluster: true,

@@ -21,22 +21,17 @@ const JOIN_TASK: usize = 2;
 const MIN_SILENCE: Duration = Duration::from_secs(12);
 
 const NEED_SAMPLER: [&str; 9] = [
-    "I1 one-cluster",
-    "I2 same-list",
-    "I3 started",
-    "I6 write-gap",
-    "I10 data-equal",
+    "one-cluster",
+    "same-list",
+    "started",
+    "write-gap",
+    "data-equal",
     "one-leader",
     "no-alarm",
     "stable-leader",
     "leader",
 ];
-const NEED_WRITER: [&str; 4] = [
-    "I6 write-gap",
-    "lostWrites",
-    "staleReads",
-    "failedCalls etcd",
-];
+const NEED_WRITER: [&str; 4] = ["write-gap", "lostWrites", "staleReads", "failedCalls etcd"];
 const NEED_READER: [&str; 2] = ["staleReads", "failedCalls etcd"];
 const NEED_API_WRITER: [&str; 2] = ["failedCalls throughApi", "writeGap throughApi"];
 
@@ -243,8 +238,8 @@ fn a_node_that_the_workflow_has_stopped_makes_no_check_of_etcd_inconclusive() {
 
 #[track_caller]
 fn assert_is_split(verdicts: &BTreeMap<String, Verdict>) {
-    assert_eq!(verdicts["I1 one-cluster"], Verdict::Fail, "{verdicts:#?}");
-    for check in ["I2 same-list", "I10 data-equal", "one-leader"] {
+    assert_eq!(verdicts["one-cluster"], Verdict::Fail, "{verdicts:#?}");
+    for check in ["same-list", "data-equal", "one-leader"] {
         assert_ne!(verdicts[check], Verdict::Pass, "{check}");
     }
 }
