@@ -95,7 +95,7 @@ pub(super) struct Symptom {
     pub(super) id: String,
     /// A more general symptom.
     #[serde(rename = "sameCausesAs")]
-    same_causes_as: Option<String>,
+    pub(super) same_causes_as: Option<String>,
     #[serde(rename = "says")]
     pub(super) meaning: String,
     #[serde(default, rename = "kubeadm")]
@@ -120,7 +120,7 @@ pub(super) struct Symptom {
 }
 
 /// A command that changes nothing, and decides between the causes of a symptom.
-#[derive(Debug, Deserialize)]
+#[derive(Debug, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Check {
     /// Where to run it, and how to read its output.
@@ -275,16 +275,12 @@ pub(super) enum Retry {
 pub(super) enum Reproduction {
     /// The arguments of `joinder run`.
     Run(String),
-    /// Why containers cannot show it.
-    Impossible(#[cfg_attr(not(test), expect(dead_code, reason = "for docs/errors.md"))] String),
 }
 
 impl Reproduction {
-    pub(super) fn command(&self) -> Option<String> {
-        match self {
-            Self::Run(arguments) => Some(format!("joinder run {arguments}")),
-            Self::Impossible(_) => None,
-        }
+    pub(super) fn command(&self) -> String {
+        let Self::Run(arguments) = self;
+        format!("joinder run {arguments}")
     }
 }
 

@@ -505,7 +505,7 @@ fn describe_cause(
             .reproduce
             .as_ref()
             .filter(|_| foreign_origin.is_none())
-            .and_then(Reproduction::command),
+            .map(Reproduction::command),
     }
 }
 

@@ -77,7 +77,7 @@ pub fn describe_topic(name: &str) -> Option<String> {
     rows.extend(with_prerequisites(steps));
     rows.push(Row::ending_with_command(
         "reproduce",
-        cause.reproduce.as_ref().and_then(Reproduction::command),
+        cause.reproduce.as_ref().map(Reproduction::command),
     ));
     Some(Row::to_text(&rows))
 }

@@ -13,4 +13,4 @@ signs:
 repair:
 - "let the runtime use systemd's driver, and restart it: `SystemdCgroup = true` for containerd, `native.cgroupdriver=systemd` for Docker"
 then: clean-up
-reproduce: {impossible: "the kubelet takes the driver from containerd 2, which the nodes have"}
+# No workflow reproduces it: the kubelet takes the driver from containerd 2, which the nodes have.

@@ -14,4 +14,4 @@ signs:
 repair:
 - boot with `systemd.unified_cgroup_hierarchy=1`, and on a Raspberry Pi with `cgroup_enable=memory`
 then: clean-up
-reproduce: {impossible: containers have the control groups of the machine}
+# No workflow reproduces it: containers have the control groups of the machine.

@@ -9,4 +9,4 @@ signs:
 repair:
 - if it happens again, let one control-plane node join at a time, and look for `slow fdatasync` in etcd's log
 then: clean-up
-reproduce: {impossible: joinder cannot time an election to one request}
+# No workflow reproduces it: joinder cannot time an election to one request.

@@ -12,4 +12,4 @@ repair:
   on a working control-plane node, get a new key with the cluster's configuration:
   kubeadm init phase upload-certs --upload-certs --config FILE
 then: reset
-reproduce: {impossible: joinder gives each control-plane node these certificates}
+# No workflow reproduces it: joinder gives each control-plane node these certificates.

@@ -10,4 +10,4 @@ repair:
   raise the limits of the machine:
   sysctl fs.inotify.max_user_instances=8192 fs.inotify.max_user_watches=524288
 then: clean-up
-reproduce: {impossible: the limit is the whole machine's}
+# No workflow reproduces it: the limit is the whole machine's.

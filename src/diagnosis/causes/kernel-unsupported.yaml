@@ -7,4 +7,4 @@ signs:
 repair:
 - install a newer kernel, or accept this one with `--ignore-preflight-errors=SystemVerification`
 then: join
-reproduce: {impossible: containers have the kernel of the machine}
+# No workflow reproduces it: containers have the kernel of the machine.

@@ -11,4 +11,4 @@ signs:
 repair:
 - defragment one member at a time, check the disk and the MTU, and raise `timeouts.etcdAPICall` in the JoinConfiguration
 then: clean-up
-reproduce: {impossible: containers share the disk of the machine}
+# No workflow reproduces it: containers share the disk of the machine.

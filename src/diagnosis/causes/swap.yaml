@@ -14,4 +14,4 @@ repair:
   turn it off, and take it out of `/etc/fstab`; or set `failSwapOn: false` for the kubelet:
   swapoff -a
 then: clean-up
-reproduce: {impossible: containers have the swap of the machine}
+# No workflow reproduces it: containers have the swap of the machine.
