@@ -59,7 +59,7 @@ failedJoin:
 
 failedInit:
 - |
-  go on only if you know that this machine has never had a cluster that was used. These must be no older than your first attempt; a missing file proves nothing:
+  go on only if you know that this machine has never had a cluster that was used. The files that this lists must be no older than your first attempt; a missing file proves nothing:
   ls -l --full-time /etc/kubernetes /var/lib/kubelet/pki
 - |
   put the keys and etcd's data aside in /root/before-reset-…, which then holds secrets, and reset the machine. Add `--cri-socket` if the init had it. If `pgrep -a etcd` shows an etcd that kubeadm has not started, stop:
@@ -98,7 +98,7 @@ nodeOfResetMachine:
 
 ownNode:
 - |
-  the Node of a machine that was reset stops being Ready within a minute, and that of another machine does not. On a working control-plane node:
+  delete the Node only if it stops being Ready, which takes up to a minute after a reset. On a working control-plane node:
   kubectl wait node/{name} --for=condition=Ready=Unknown --timeout=2m && kubectl delete node/{name}
 
 deadVoter:
@@ -107,7 +107,7 @@ deadVoter:
   etcdctl member list
   etcdctl endpoint health --cluster
 - |
-  only if its machine or data is gone for good, remove it there. This stops unless the others respond and have a quorum, and it does not respond:
+  only if its machine or data is gone for good, remove it there. The block stops if that member responds, or if the others have no quorum:
   (
   id={voter}
   . use-etcdctl-of-reader
@@ -123,7 +123,7 @@ abandonedLearner:
   on a working control-plane node, find the learner, whose row ends in true. Check that `pgrep -c kubeadm` prints 0 on its machine. If that machine is a Ready Node, stop, and see `joinder explain learner-not-promoted`:
   etcdctl member list
 - |
-  its machine will need a clean-up before it joins. Remove the learner by the ID in the first column. This stops if it has been promoted:
+  remove the learner by the ID in the first column. Its machine will need a clean-up before it joins. The block stops if the learner has been promoted:
   (
   id={learner}
   . use-etcdctl-of-reader
@@ -135,5 +135,5 @@ abandonedLearner:
 
 oldEtcdData:
 - |
-  only before a join, if no etcd runs or is installed as a service on that machine, and `etcdctl member list` on a working control-plane node lists the members, but not its address, put the data aside; it holds secrets. With a manifest, etcd could start an empty cluster:
+  put the data aside, but only before a join, and only if no etcd runs or is installed as a service on that machine. `etcdctl member list` on a working control-plane node must list the members, and not this machine's address. The data holds secrets. The command does nothing if etcd has a manifest, because etcd could then start an empty cluster:
   [ ! -e /etc/kubernetes/manifests/etcd.yaml ] && mv {data_dir}/member "$(mktemp -d {data_dir}-old-XXXX)"

@@ -6,5 +6,5 @@ signs:
 - fact: joined-before
   kubeadm: ["[ERROR <FileAvailable--etc-kubernetes|DirAvailable-|Port-10250>", and status "Ready" already exists]
 repair:
-- if `kubectl get nodes` lists the node, nothing is left to do. If the two joins ran on different machines, explain the output of the second by itself
+- if `kubectl get nodes` lists the node, nothing is left to do. If the two joins ran on different machines, run `joinder explain` on the second one's output alone
 then: nothing

@@ -1,5 +1,5 @@
 title: Anonymous clients may not read the ConfigMap cluster-info
-about: Discovery by token begins with an anonymous request. `anonymous-auth=false` forbids that, and so does a `kubeadm init` that did not finish.
+about: Discovery by token begins with an anonymous request. `anonymous-auth=false` forbids that, and the permission is also missing if `kubeadm init` did not finish.
 frequency: occasional
 endsIn: [api-silent]
 commands: [join]
@@ -17,7 +17,7 @@ signs:
 repair:
 - if that is on purpose, as on hardened clusters, use `--discovery-file`
 - |
-  otherwise, on a control-plane node; this also lets tokens get their CSRs approved again, and creates a token:
+  otherwise run this on a control-plane node. It also creates a token, and restores the automatic approval of CSRs:
   kubeadm init phase bootstrap-token
 then: join
 reproduce: {run: mistakes/cluster-info-forbidden}

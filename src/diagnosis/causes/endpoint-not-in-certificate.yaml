@@ -11,10 +11,10 @@ repair:
 - use the cluster's `controlPlaneEndpoint`. Or add {host} to `apiServer.certSANs`, and issue the certificate of each API server again
 procedure:
 - |
-  use the cluster's `controlPlaneEndpoint`, and skip these steps. Or add {host} to `apiServer.certSANs`, and do the next three on one control-plane node at a time:
+  use the cluster's `controlPlaneEndpoint`, and skip these steps. Or add {host} to `apiServer.certSANs`, and do the next three steps on one control-plane node at a time:
   kubectl -n kube-system edit configmap kubeadm-config
 - |
-  with the NAME of that Node:
+  write a configuration for that node, with the NAME of its Node:
   kubectl -n kube-system get configmap kubeadm-config -o jsonpath='{.data.ClusterConfiguration}' >/root/certs.yaml && printf '\n---\n%s\nkind: InitConfiguration\nnodeRegistration:\n  name: %s\nlocalAPIEndpoint:\n  advertiseAddress: %s\n' "$(grep ^apiVersion /root/certs.yaml)" NAME "$(sed -n 's/.*--advertise-address=//p' /etc/kubernetes/manifests/kube-apiserver.yaml)" >>/root/certs.yaml
 - |
   issue the certificate, and keep the old one. Without ca.key this changes nothing, and your external CA must issue it:

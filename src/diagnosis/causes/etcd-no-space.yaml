@@ -14,7 +14,7 @@ procedure:
   on one control-plane node, discard the history before the current revision:
   etcdctl --command-timeout=10m compact --physical "$(etcdctl endpoint status -w fields | sed -n 's/^"Revision" : //p')"
 - |
-  on each control-plane node, one at a time, because a member serves nobody meanwhile. Go on only when it has finished:
+  defragment on each control-plane node, one at a time, because the member serves no requests meanwhile. Go on only when it has finished:
   etcdctl --command-timeout=10m defrag
 - |
   on one control-plane node:

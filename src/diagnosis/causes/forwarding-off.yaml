@@ -8,7 +8,7 @@ signs:
   says: "{sysctl} is not 1 on {node}"
 repair:
 - |
-  set it, and put the setting into `/etc/sysctl.d`. If the file is missing, `modprobe br_netfilter` first:
+  set it to 1, and put the setting into `/etc/sysctl.d`. If the file is missing, `modprobe br_netfilter` first:
   echo 1 > {sysctl}
 then: join
 reproduce: {run: mistakes/forwarding-off}

@@ -1,4 +1,4 @@
-title: The installer has taken a failed join for a finished one
+title: The installer has mistaken a failed join for a finished one
 about: kubeadm writes admin.conf and kubelet.conf before it has finished, so a retry that looks for one of them skips a node that has not joined.
 frequency: rare
 signs:

@@ -1,5 +1,5 @@
 title: A joining node lacks a ConfigMap that it needs, or a permission
-about: Usually `kubeadm init` did not finish, or was of a much older version.
+about: Usually `kubeadm init` did not finish, or was run with a much older kubeadm.
 frequency: occasional
 endsIn: [api-server-not-ready]
 signs:

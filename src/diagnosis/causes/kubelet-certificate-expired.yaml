@@ -1,5 +1,5 @@
 title: The kubelet's own client certificate has expired
-about: The kubelet renews it while it runs, unless kubelet.conf embeds it. `kubeadm certs renew` leaves it out.
+about: A running kubelet renews this certificate, unless it is embedded in kubelet.conf. `kubeadm certs renew` does not renew it.
 frequency: common
 endsIn: [kubelet-down, api-server-not-ready, upgraded-pod-down, api-refused]
 explains: [kubelet-stopped]

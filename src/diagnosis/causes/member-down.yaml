@@ -1,5 +1,5 @@
 title: A member of etcd is down, or is gone and still in the member list
-about: Usually a control-plane node was deleted or reinstalled without `etcdctl member remove`; it may be the joining node's former self. kubeadm before 1.34.8, 1.35.5 or 1.36.1 wants all members healthy, newer ones more than half.
+about: Usually a control-plane node was deleted or reinstalled without `etcdctl member remove`; that may be the same machine that is joining now. Before 1.34.8, 1.35.5 or 1.36.1, kubeadm needs all members to be healthy; newer versions need more than half.
 frequency: common
 endsIn: [member-change-refused, etcd-unreachable, etcd-call-timed-out, upgraded-pod-down, cluster-api-member-unhealthy]
 ruledOutBy: [member-found-healthy]

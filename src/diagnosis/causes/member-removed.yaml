@@ -5,6 +5,6 @@ explains: [old-etcd-data, outdated-initial-cluster]
 signs:
 - kubeadm: ["status: member {removed} not found", "manifest file: etcdserver: member not found"]
 repair:
-- let that job spare members without a name for some minutes
+- change that job to wait some minutes before it removes a member that has no name yet
 then: reset
 reproduce: {run: bugs/janitor}

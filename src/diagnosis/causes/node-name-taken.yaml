@@ -14,8 +14,8 @@ signs:
 - kubeadm: ['a Node with name {name} and status "Ready" already exists']
   says: A Ready Node with the name {name} exists already
 repair:
-- if this machine was reset, that is its old Node, which stops being Ready within a minute
-- if that is another machine, give this one its own host name, or use `--node-name`. Clean up only this one, never the other one
+- if this machine was reset, the Ready Node is its old one
+- if the Node is another machine, give this one its own host name, or use `--node-name`. Clean up only this one, never the other one
 removes: own-node
 then: reset
 reproduce: {run: mistakes/node-name-taken}

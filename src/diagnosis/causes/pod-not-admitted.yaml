@@ -10,5 +10,5 @@ signs:
 - kubelet: ['Failed to admit pod … pod="kube-system/<etcd|kube-apiserver>-']
   needsFailure: true
 repair:
-- give {node} more of it, or lower the kubelet's `systemReserved` and `kubeReserved`; then `systemctl restart kubelet`
+- give {node} more of that resource, or lower the kubelet's `systemReserved` and `kubeReserved`; then `systemctl restart kubelet`
 then: clean-up

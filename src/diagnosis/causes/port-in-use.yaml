@@ -20,6 +20,6 @@ repair:
 procedure:
 - find it with `ss -ltnp 'sport = :{port}'`, and stop it or give it another port. If it is etcd, kube-apiserver or the kubelet of a cluster in use, leave it running, and check that this is the right machine
 - if nothing listens, check that `ip address` shows the node's advertise address (`localAPIEndpoint` or `--apiserver-advertise-address`)
-- if it does, nothing listens on 2379 and 2380, and `apiServer.extraArgs` has a different `advertise-address`, this is a bug of kubeadm since 1.37. Add `--ignore-preflight-errors=Port-2379,Port-2380`
+- since 1.37, kubeadm wrongly reports 2379 and 2380 as used if `apiServer.extraArgs` has a different `advertise-address`. If so, and the node has its address, and nothing listens there, add `--ignore-preflight-errors=Port-2379,Port-2380`
 then: join
 reproduce: {run: mistakes/port-in-use}

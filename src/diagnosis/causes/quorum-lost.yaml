@@ -1,5 +1,5 @@
 title: etcd has lost its quorum
-about: Half of the voters or more are down, so no API server works. Of two voters, one is enough for that.
+about: Half of the voters or more are down, so no API server works. With two voters, losing one is enough.
 frequency: occasional
 endsIn: [api-silent, api-refused, etcd-unreachable, etcd-call-timed-out, cluster-api-member-unhealthy]
 # An API server that starts without etcd cannot read its RBAC rules, so it forbids everything.

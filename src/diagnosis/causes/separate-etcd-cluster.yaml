@@ -1,5 +1,5 @@
 title: A peer's member list has only that peer, so this member is not in its cluster
-about: The peer was restored or has begun again, or this member was never added. [An interrupted reset](findings/kubeadm-reset-empty-cluster.md) or rollback starts such a cluster, without any data.
+about: The peer was restored or has started a new cluster, or this member was never added. [An interrupted reset](findings/kubeadm-reset-empty-cluster.md) or rollback starts such a cluster, without any data.
 frequency: rare
 endsIn: [foreign-peer, member-not-started]
 explains: [outdated-initial-cluster]

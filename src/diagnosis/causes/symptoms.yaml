@@ -187,8 +187,7 @@ symptoms:
   - "etcd cluster is not available"
   check:
     how: >-
-      on {node}, run this with the address of each control-plane node. A timeout or "No route" is a firewall or a wrong address, "refused" a
-      member that is down, and an error of TLS a wrong CA or clock
+      on {node}, run this with the address of each control-plane node. A timeout or "No route" means a firewall or a wrong address, "refused" means that the member is down, and a TLS error means a wrong CA or clock
     command: >-
       curl -sS -m 5 --cacert /etc/kubernetes/pki/etcd/ca.crt --cert /etc/kubernetes/pki/etcd/healthcheck-client.crt
       --key /etc/kubernetes/pki/etcd/healthcheck-client.key https://{address}:2379/health
@@ -240,7 +239,7 @@ symptoms:
   logs: ["The connection to the server {endpoint} was refused"]
   check: &ask-endpoint
     how: >-
-      run this on a control-plane node. If it says "ok", the cause is on the way from {node}. If only 127.0.0.1:6443 responds, the
+      run this on a control-plane node. If it says "ok", the cause is in the network between {node} and the endpoint. If only 127.0.0.1:6443 responds, the
       endpoint is wrong. If neither does, the API server or etcd is down. In a join, an address that is not in the command comes from the ConfigMap cluster-info, which may be outdated
     command: curl -sSk -m 5 https://{endpoint}/readyz
 
@@ -341,9 +340,9 @@ harmless:
 - message: [rpc not supported for learner]
   why: kubeadm has asked the member that it had just added. That changes nothing; kubeadm 1.34.6, 1.35.3 and 1.36.0 have a fix
 - message: [failed to publish local member to cluster through raft]
-  why: a new member waits 7 s once. It only matters if it repeats
+  why: a new member logs this once, after waiting 7 s. It only matters if it repeats
 - message: [prober detected unhealthy status, failed to reach the peer URL]
-  why: the members say this from the moment when one is added until it has started
+  why: the members log this between the addition of a new member and its start
 - message: [failed to load Kubelet config file, failed to load kubelet config file]
   why: the kubelet restarts until kubeadm has written that file
 - message: [Failed to initialize CSINode]

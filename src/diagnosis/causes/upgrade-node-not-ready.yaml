@@ -5,5 +5,5 @@ explains: [upgrade-test-job]
 signs:
 - kubeadm: [there are NotReady <control-planes|masters> in the cluster]
 repair:
-- "find out with `kubectl describe node NAME` why, and repair it. Do not ignore the check: with a member down, an upgrade can take the quorum"
+- "find the reason with `kubectl describe node NAME`, and repair it. Do not ignore the check: with a member down, an upgrade can cost etcd its quorum"
 then: join

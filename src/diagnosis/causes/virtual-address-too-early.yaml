@@ -1,5 +1,5 @@
 title: The joining node holds the virtual address before its API server runs
-about: keepalived or kube-vip has given the address to the node, which then asks itself.
+about: keepalived or kube-vip has given the address to the node, so kubeadm's requests never leave it.
 frequency: occasional
 endsIn: [api-refused]
 explains: [wrong-endpoint]
@@ -8,6 +8,6 @@ signs:
 - fact: endpoint-held-by-node
   says: "{node} itself has the address of the endpoint {endpoint}, but no API server yet"
 repair:
-- unless it is the machine's own, take the address from {node}, and start keepalived or kube-vip there only after the join
+- remove the address from {node} unless it is that machine's own, and start keepalived or kube-vip there only after the join
 then: join
 reproduce: {run: mistakes/virtual-address-too-early}
