@@ -105,7 +105,7 @@ fn link_to(section: &str) -> String {
     format!("[{section}](#{section})")
 }
 
-/// Appends the Markdown section about a cause: its description, its messages, its repair and how to reproduce it.
+/// Appends the Markdown section about a cause: its description, its messages and its repair.
 fn write_cause(text: &mut String, cause: &Cause) {
     let _ = writeln!(
         text,
@@ -125,10 +125,6 @@ fn write_cause(text: &mut String, cause: &Cause) {
 
     text.push_str("- Repair:\n");
     write_steps(text, &list_repair_steps(cause), "  ");
-
-    if let Some(reproduction) = &cause.reproduce {
-        let _ = writeln!(text, "- Reproduce: `{}`", reproduction.command());
-    }
     text.push('\n');
 }
 
@@ -284,7 +280,11 @@ fn quote_messages(patterns: &[Pattern]) -> Vec<String> {
     for pattern in patterns {
         let quoted = pattern.quote(&PlaceholderValues::default());
         let message = quoted.trim().to_owned();
-        if !messages.contains(&message) {
+        // A browser's search ignores case.
+        let is_listed = messages
+            .iter()
+            .any(|other| other.eq_ignore_ascii_case(&message));
+        if !is_listed {
             messages.push(message);
         }
     }
@@ -343,14 +343,14 @@ fn every_variant_of_a_message_can_be_found() {
 
 #[test]
 fn no_half_of_a_message_is_lost_by_grouping() {
-    let page = render_catalog();
+    let page = render_catalog().to_lowercase();
     let signs = CATALOG.causes.iter().flat_map(|cause| &cause.signs);
 
     for (_, patterns) in signs.flat_map(Sign::required_messages) {
         for pattern in &patterns.expanded {
             let message = pattern.quote(&PlaceholderValues::default());
             for part in message.trim().split(GAP) {
-                assert!(page.contains(part), "{message}");
+                assert!(page.contains(&part.to_lowercase()), "{message}");
             }
         }
     }
