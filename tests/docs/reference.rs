@@ -32,8 +32,8 @@ const EXPECTATIONS_HEAD: &str = "# Expectations
 
 <!-- Made from the comments in src/tasks/expect: JOINDER_UPDATE=1 cargo test --test docs up_to_date -->
 
-The keys of `expect` in a task of a [workflow](../workflows.md#expectations). They are judged after the step, and all of them must hold. One that could
-not be seen is inconclusive: it has neither passed nor failed.
+The keys of `expect` in a task of a [workflow](../workflows.md#expectations). Each is a check that runs after the step. It passes, fails, or is
+inconclusive if joinder could not collect the evidence.
 ";
 
 const FILE: &str = "docs/reference/file.md";

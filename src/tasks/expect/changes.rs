@@ -51,7 +51,8 @@ pub struct Changes {
     pub adds: Vec<String>,
     /// Each text matches lines before the step, and all of those lines remain.
     pub keeps: Vec<String>,
-    /// On these nodes, each certificate is replaced by a valid one with the same names, usages and CA. CAs and the kubelet's are not.
+    /// On these nodes, each certificate is replaced by a valid one with the same names, usages and CA. CAs and the kubelet's certificates are
+    /// exempt.
     pub renews: Option<Selector>,
     /// On these nodes, no private key of kubeadm or the kubelet is left, except in backups.
     pub removes_keys: Option<Selector>,

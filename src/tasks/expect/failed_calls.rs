@@ -20,16 +20,16 @@ use joinder_system::time_range::TimeRange;
 ///     failedCalls: {throughApi: {max: 2}}
 /// ```
 ///
-/// This shows an endpoint that loses every second call, which `writeGap` does not. Inconclusive if no client ran for 3 s,
-/// as when all control-plane nodes are stopped, or if too many calls failed while the machine was busy.
+/// Unlike `writeGap`, this notices an endpoint that fails every second call. Inconclusive if no client ran for 3 s, as when all control-plane
+/// nodes are stopped, or if too many calls failed while the machine was busy.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct FailedCalls {
     /// Bounds for calls through the cluster's endpoint and an API server. Default: none.
     pub through_api: Option<Bounds<usize>>,
-    /// Bounds for calls to etcd's members, of which each voter gets its own. Default: none.
+    /// Bounds for calls to etcd. Each voter has its own clients. Default: none.
     pub etcd: Option<Bounds<usize>>,
-    /// The time that it covers.
+    /// The period that is checked. Default: `step`.
     #[serde(default, rename = "over")]
     pub time_scope: TimeScope,
     /// Check it only with these versions. Default: any.

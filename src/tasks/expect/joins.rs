@@ -39,8 +39,8 @@ const SCHEMA_DESCRIPTION: &str = r"How the joins of the task end.
 - `oracle`: as joinder [predicts](predictions.md) from the versions and from the state before the task. Only for joins in parallel or `serial`, without
   `inFlight`, `jitter` and faults of the task.
 
-If exactly the expected joins fail, the task passes. For tasks with `join`, `scale`, `install` or `watchKubeadm`. A join that was retried counts as failed. Inconclusive if no join, or not the expected one, was seen to
-end; if no voter can say what is left; or if the oracle predicts nothing.";
+If exactly the expected joins fail, the task passes. For tasks with `join`, `scale`, `install` or `watchKubeadm`. A join that was retried counts as failed. Inconclusive if joinder
+did not see the expected joins end, if no voter responds when `residue` is checked, or if `oracle` has no prediction.";
 
 /// How the joins of the task end.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -40,8 +40,8 @@ fn default_strict() -> bool {
 pub struct FailurePattern {
     /// The name of the task.
     pub step: String,
-    /// Text that the step's error, or the verdict of a failed expectation, contains. Default: any error of the step; if the step has passed,
-    /// any failure of the task's only expectation.
+    /// Text in the step's error, or in the message of a failed expectation. Default: any error of the step; if the step has passed, any failure
+    /// of the task's only expectation.
     pub error: Option<String>,
     /// What the failed join leaves in etcd.
     pub residue: Option<Residue>,

@@ -31,7 +31,7 @@ pub struct Leader {
     /// The number of changes.
     #[serde(rename = "changes")]
     pub allowed_changes: Bounds<usize>,
-    /// The period that is checked.
+    /// The period that is checked. Default: `step`.
     #[serde(default, rename = "over")]
     pub time_scope: TimeScope,
     /// Check it only with these versions. Default: any.

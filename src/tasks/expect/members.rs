@@ -25,10 +25,9 @@ use joinder_model::workflow::{Bounds, DurationSpec, Selector, When};
 ///     members: {voters: {min: 2}, learners: 0, started: 2, names: [joinder-control-plane-1, joinder-control-plane-2]}
 /// ```
 ///
-/// joinder asks the first voter that responds, every 200 ms until the list is as expected or `within` is over. Inconclusive if no voter
-/// responds.
+/// Inconclusive if no voter responds.
 ///
-/// With `on`, each of those nodes is asked, so that a node that has founded a cluster of its own is noticed.
+/// Use `on` to notice a node that has founded a cluster of its own.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Members {

@@ -24,7 +24,7 @@ use joinder_system::clock::human_duration;
 ///     nodes: {ready: 5, within: 3m}
 /// ```
 ///
-/// joinder asks the API servers every 200 ms until the number is as expected or `within` is over. Inconclusive if no API server responds.
+/// Inconclusive if no API server responds.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct NodesReady {

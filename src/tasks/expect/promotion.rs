@@ -21,9 +21,9 @@ use joinder_system::time_range::DurationRange;
 ///     promotion: {from: started, min: 100ms, max: 10s}
 /// ```
 ///
-/// For tasks with `join`, `scale`, `member` or `group`. Covers each member that is added or promoted during the task, and fails if one
-/// never starts or is not promoted. Members are sampled every 50 ms while there is a learner, so each time is a range. Inconclusive if
-/// `min` or `max` is within the range, if no learner was seen, if that of a node that joined was missed, or if it took too long while the disk was slow.
+/// For tasks with `join`, `scale`, `member` or `group`. Covers each member that is added or promoted during the task, and fails if one never
+/// starts or is not promoted. Members are sampled every 50 ms while there is a learner, so each time is a range. Inconclusive if `min` or `max`
+/// is within the range, if the samples show no learner or miss a joining node's, or if the promotion was late on a slow disk.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Promotion {

@@ -38,10 +38,8 @@ const MEASUREMENT_TIMEOUT: Duration = Duration::from_secs(3);
 ///       kube-apiserver: {rss: {max: 1GiB}}
 /// ```
 ///
-/// Measured in each node once per second. The task waits up to 3 s for a sample from after its step, unless the component has ended.
-/// Inconclusive if that sample is missing or if etcd lacks the metric, but an amount that is already too high fails. A node that the workflow
-/// has removed or keeps down is judged by the samples that it has. With `ratioTo`, nodes on which the component starts during the task are
-/// left out.
+/// Measured in each node once per second. Inconclusive if no sample arrives within 3 s after the step, or if etcd lacks the metric. An amount
+/// that is already too high fails in any case. With `ratioTo`, nodes on which the component starts during the task are left out.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
 pub struct Resources {

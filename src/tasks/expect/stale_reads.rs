@@ -29,16 +29,15 @@ const MAX_EVIDENCE: usize = 20;
 ///     staleReads: {max: 0, over: run}
 /// ```
 ///
-/// etcd's reads are linearizable: there is an order of all calls in which each read returns the last written value. joinder checks this
-/// for the calls of its own clients. The invariant `fresh-reads` compares each read and list with the writes before it. This expectation counts
-/// the same wrong answers, can allow some, and also searches for such an order among the last 32,768 calls to each key. Inconclusive if no
-/// client read anything, if etcd cannot be read after the step, or if there are too many possible orders.
+/// Counts the wrong answers that the invariant `fresh-reads` finds, and can allow some. It also checks that the last 32,768 calls of joinder's
+/// clients to each key are linearizable. Inconclusive if no client read anything, if etcd cannot be read after the step, or if there are too
+/// many possible orders of the calls to search.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct StaleReads {
     /// How many there may be.
     pub max: usize,
-    /// The period that is checked.
+    /// The period that is checked. Default: `step`.
     #[serde(default, rename = "over")]
     pub time_scope: TimeScope,
     /// Check it only with these versions. Default: any.

@@ -19,7 +19,7 @@ use joinder_model::workflow::DurationSpec;
 /// A verdict names at most this many facts.
 const MAX_LISTED_FACTS: usize = 6;
 
-/// What kubeadm is responsible for, as facts: etcd's members, the Node objects, and the files on each node.
+/// Checks facts about what kubeadm manages: etcd's members, the Node objects, and the files on each node.
 ///
 /// ```yaml
 /// - name: reset
@@ -36,8 +36,9 @@ const MAX_LISTED_FACTS: usize = 6;
 /// | `api` | `cp2 has a Node`; `cp2 has the label KEY`, `the taint KEY` or `the annotation KEY` (only kubeadm's) |
 /// | a node, such as `cp2` | `runs`; `has FILE` or `has an empty FILE`, for `/etc/kubernetes` and the kubelet's settings; `has FILE with FIELD = VALUE`; `has a manifest for IMAGE`; `has etcd's data` |
 ///
-/// A content reads `has /var/lib/kubelet/config.yaml with maxPods = 77`. `$CLUSTER` stands for the cluster's name, and `$SUBNET.2` for a node's address.
-/// The field of `kubeadm-flags.env` is `flags`. Key material, times, secrets and etcd's initial cluster are not among the facts.
+/// A fact about a file's content looks like `has /var/lib/kubelet/config.yaml with maxPods = 77`. `$CLUSTER` stands for the cluster's name, and
+/// `$SUBNET.2` for a node's address. The field of `kubeadm-flags.env` is `flags`. Key material, times, secrets and etcd's initial cluster are
+/// not among the facts.
 ///
 /// [`joinder explore`](../guides/explore.md) writes this expectation. Inconclusive if a source does not respond.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, Serialize, JsonSchema)]
@@ -49,7 +50,8 @@ pub struct ExpectedState {
     /// Facts that must not be true.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub lacks: FactLists,
-    /// The sources named here have no facts but these, those in `has`, and the contents of their files.
+    /// Facts that may be true. For a source that is named here, a fact that is neither here nor in `has` fails the check. The contents of files
+    /// are exempt.
     #[serde(rename = "mayHave", skip_serializing_if = "BTreeMap::is_empty")]
     pub may_have: FactLists,
     /// How long after the step this may take. Default: `10s`. After a failed step, joinder only waits this long for etcd's quorum, and only if it is set.

@@ -46,10 +46,9 @@ use joinder_system::time_range::DurationRange;
 /// - `readiness-floor`: until the Node object is Ready. A limit on it includes `csinode-backoff`.
 /// - `rest`: everything else.
 ///
-/// `node` and `span` are for tasks with `join`, `scale` or `group`; joinder waits up to 2 minutes until the nodes are Ready. Inconclusive
-/// if a node does not become Ready, or if something took too long while the machine was busy: a quarter of the samples were late, or
-/// etcd's disk was slow. The parts are found by kubeadm's lines, so `span` is also inconclusive if a line is missing that the join must
-/// have printed: a new kubeadm may word it differently.
+/// `node` and `span` are for tasks with `join`, `scale` or `group`; joinder waits up to 2 minutes until the nodes are Ready. Inconclusive if a
+/// node does not become Ready, or if something took too long while the machine was busy: a quarter of the samples were late, or etcd's disk was
+/// slow. `span` relies on kubeadm's output, so it is also inconclusive if a new kubeadm words a line differently.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Time {

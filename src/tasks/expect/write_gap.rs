@@ -30,12 +30,9 @@ use joinder_model::workflow::{Bounds, DurationSpec, When};
 ///     writeGap: {max: 5s, whileDown: {max: 3m}}
 /// ```
 ///
-/// joinder's own clients write to every voter, see [load](../reference/file.md). A gap ends when any voter acknowledges a write. It is a
-/// range, because the result of a write between two calls is unknown. Inconclusive if a bound is within the range, if no client wrote, or
-/// if the gap was long and the machine was busy.
-///
-/// If a gap is still open when the step ends, joinder waits until it ends or exceeds its bound, unless the workflow intends the outage of
-/// the quorum or of the API servers.
+/// joinder's own clients write to every voter, see [load](../reference/file.md). A gap ends when any voter acknowledges a write. joinder only
+/// knows its length to within the time between two writes. Inconclusive if a bound is that close to it, if no client wrote, or if the gap was
+/// long and the machine was busy.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct WriteGap {
@@ -43,7 +40,7 @@ pub struct WriteGap {
     pub min: Option<DurationSpec>,
     /// The gap is at most this long.
     pub max: Option<DurationSpec>,
-    /// The period that is checked.
+    /// The period that is checked. Default: `step`.
     #[serde(default, rename = "over")]
     pub time_scope: TimeScope,
     /// Bounds while the second voter is promoted, from 1 s before to 5 s after. Default: `min` and `max`.

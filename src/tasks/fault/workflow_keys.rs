@@ -19,7 +19,7 @@ use joinder_model::workflow::{DurationSpec, Selector, as_text};
 #[derive(Clone, Debug, PartialEq, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Fault {
-    /// Its name in events and verdicts, and for `heal`. Default: the key in `do`, numbered if that name is taken.
+    /// Its name in the output, and for `heal`. Default: the key in `do`, numbered if that name is taken.
     #[serde(default)]
     pub id: String,
     /// What triggers it. Required in `faults`; a fault that is a task of its own is injected immediately by default.
@@ -31,11 +31,11 @@ pub struct Fault {
     /// When it ends. A fault that is a task of its own lasts until `heal` by default.
     #[serde(default)]
     pub until: Until,
-    /// If it is never triggered, its verdict is "not applicable" instead of a failure.
+    /// If it is never triggered, its check is "not applicable" instead of failing.
     #[serde(default)]
     pub optional: bool,
-    /// For a task that repeats a failed one: leave this fault out if one with its `id` has been injected before. kubeadm then has one call
-    /// less to retry, so the `nth` of each later fault for the same calls is lowered by one.
+    /// For a task that retries a failed one: skip this fault if one with its `id` was already injected. Later faults on the same call move up:
+    /// if a fault on the first `MemberAdd` is skipped, one with `nth: 3` hits the second.
     #[serde(default)]
     pub once: bool,
 }
@@ -88,11 +88,12 @@ pub struct Trigger {
     /// Which occurrence on a node; not with `after`. If the fault affects a response, only calls that the server has executed count.
     /// Default: 1.
     pub nth: Option<NonZeroU32>,
-    /// With `call`: count only after the server has carried out this call of the same node. Default: from the start of the step.
+    /// With `call`: start counting after this call of the same node, as in `{call: MemberList, since: MemberAdd}`. Default: from the start of
+    /// the step.
     pub since: Option<CallSelector>,
     /// With a `call` to etcd: only calls to the members of these nodes. Default: all.
     pub endpoint: Option<Selector>,
-    /// With `call`, for a fault that does not affect the call itself: hold the call here until the fault is injected. Default: `request`.
+    /// With `call`, for a fault such as `kill` or `partition`: where the call waits until the fault is injected. Default: `request`.
     pub at: Option<CallStage>,
 }
 
@@ -101,9 +102,9 @@ pub struct Trigger {
 #[serde(rename_all = "camelCase")]
 #[schemars(rename = "Cause")]
 pub enum TriggerCause {
-    /// A call of kubeadm. To etcd: `MemberAdd`, `MemberList`, `MemberPromote`, `MemberRemove`, `MemberUpdate` or `Status`; for other builds also
-    /// `Alarm`, `Defragment`, `Downgrade`, `Hash`, `HashKV`, `MoveLeader`, `Range`, `Put`, `DeleteRange`, `Txn` or `Compact`. To the API
-    /// server: `VERB RESOURCE` or `VERB RESOURCE/NAME`, as in `get configmaps/kubeadm-config`; a name may end in `*`.
+    /// A call of kubeadm. To etcd: `MemberAdd`, `MemberList`, `MemberPromote`, `MemberRemove`, `MemberUpdate` or `Status`; for other builds
+    /// also `Alarm`, `Defragment`, `Downgrade`, `Hash`, `HashKV`, `MoveLeader`, `Range`, `Put`, `DeleteRange`, `Txn` or `Compact`. To the API
+    /// server: [a verb and a resource](fault-injection.md#select-a-call), as in `patch nodes`.
     Call(CallSelector),
     /// Something that was observed.
     Event(TriggerEvent),

@@ -54,10 +54,10 @@ pub struct Workflow {
     /// The load of joinder's own clients.
     #[serde(default)]
     pub load: Load,
-    /// Versions that are known to fail, and how.
+    /// Known bugs: the versions that fail, and how.
     #[serde(default)]
     pub known_bad: Vec<KnownBad>,
-    /// What must hold at every sample. Default: all invariants.
+    /// Which [invariants](invariants.md) are checked. Default: all invariants.
     #[serde(default)]
     pub invariants: Invariants,
     /// The tasks, which run in order.

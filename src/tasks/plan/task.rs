@@ -41,14 +41,14 @@ pub struct Task {
     pub ignore_error: bool,
     /// Run it only with these versions. Default: with any.
     pub when: Option<When>,
-    /// Run it only if the step of this task has failed, which must be the last earlier task with `ignoreError`. Default: always.
+    /// The name of the last earlier task with `ignoreError`. This task only runs if that one's step has failed. Default: always.
     pub if_failed: Option<String>,
     /// Harm that it does on purpose. Default: only [what its step and its faults intend](invariants.md#what-is-intended).
     pub breaks: Option<Breaks>,
     /// Faults that are injected while the step runs.
     #[serde(default)]
     pub faults: Vec<Fault>,
-    /// Record kubeadm's calls to etcd and to the API server while the step runs. Faults may then also wait for calls that no known kubeadm
+    /// Record kubeadm's calls to etcd and to the API server while the step runs. It also allows a fault on a call that no released kubeadm
     /// makes in this step.
     #[serde(default)]
     pub watch_calls: bool,
@@ -254,7 +254,7 @@ macro_rules! steps {
             ///
             /// Without `on` it is injected immediately. Fails if it could not be injected.
             Fault(Box<Fault>),
-            /// Ends the `fault` of this id, and gives its verdict.
+            /// Ends the `fault` with this id, and checks that it had an effect.
             ///
             /// Fails if the fault was never triggered, could not be injected or healed, or does not exist because its task was skipped or failed.
             Heal(String),

@@ -22,7 +22,7 @@ const SAMPLE_INTERVAL: Duration = Duration::from_millis(500);
 /// - {name: it may not, advise: {is: "no", because: quorum, within: 30s}, breaks: {nodes: cp2, harm: [outage]}}
 /// ```
 ///
-/// [watch.md](watch.md#joinder-advise) lists the rules. Fails when the time is up, with the first and the last advice.
+/// [watch.md](watch.md#joinder-advise) lists the rules.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Advise {

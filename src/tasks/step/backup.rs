@@ -26,7 +26,7 @@ const MOVE_TIMEOUT: Duration = Duration::from_secs(10);
 /// - {name: backup of the leader, backup: {via: leader}}
 /// ```
 ///
-/// Each control-plane node then has the same file, `/var/lib/etcd-backup.db`, in place of that of an earlier backup.
+/// The snapshot is copied to `/var/lib/etcd-backup.db` on each control-plane node, and replaces an earlier one.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Backup {

@@ -36,9 +36,9 @@ const GRACE_PERIOD: Duration = Duration::from_secs(10);
 /// The command has joinder's environment, the `env` of the file, and `ARTIFACTS`: the directory of the case's artifacts. `{{ .env.ARTIFACTS
 /// }}` is the same directory. There is no shell and no standard input. The output goes to `task-NN-NAME-log.txt` in the artifacts.
 ///
-/// If the workflow creates nodes, `KUBECONFIG` leads to the test cluster, also before `init`, unless the file's `env` sets it.
-/// `sudo` is told to keep that variable, and `{{ .env.KUBECONFIG }}`, which would be your own, is refused. In a workflow without nodes,
-/// the command keeps your `KUBECONFIG`.
+/// If the workflow creates nodes, `KUBECONFIG` leads to the test cluster, also before `init`, unless the file's `env` sets it. joinder tells
+/// `sudo` to keep that variable. `{{ .env.KUBECONFIG }}` is an error, because it would name your own cluster. In a workflow without nodes, the
+/// command keeps your `KUBECONFIG`.
 ///
 /// Fails with any exit code except 0. Processes that the command leaves in the background are killed, with a warning.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, JsonSchema)]

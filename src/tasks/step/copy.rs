@@ -30,7 +30,6 @@ use joinder_model::workflow::{Findings, KeyPath, Selector, SelectorError, Select
 ///
 /// A path in nodes is written as `NODES:/PATH`. If the target is an existing directory, the copy goes into it; otherwise its parent must
 /// exist. Modes are kept; in nodes the owner is root. If `from` is a link, it is followed; links inside a directory are copied as links.
-/// In the load balancer and in nodes that run only etcd, a file cannot replace a directory, or the reverse.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Copy {
@@ -38,7 +37,7 @@ pub struct Copy {
     pub from: Location,
     /// The target: a path on this machine, or `NODES:/PATH`.
     pub to: Location,
-    /// Succeed when `to` selects no node.
+    /// Succeed if the step selects no node.
     #[serde(default)]
     pub allow_empty: bool,
 }

@@ -13,8 +13,8 @@ use joinder_system::stop::Stop;
 
 /// Removes everything that the run has created, and checks that it is gone.
 ///
-/// This also happens at the end of each run without this step. `joinder run --retain` skips both. If a later task creates a cluster again, it
-/// has the nodes and versions that this one had last.
+/// This also happens at the end of each run without this step. `joinder run --retain` skips both. A cluster that a later task creates keeps the
+/// effects of earlier `scale` and `upgrade` steps: the number of nodes, and the versions.
 ///
 /// ```yaml
 /// - {name: delete, force: true, delete: {}}

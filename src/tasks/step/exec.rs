@@ -57,7 +57,7 @@ pub struct Exec {
     /// Run it on all nodes at the same time.
     #[serde(default)]
     pub parallel: bool,
-    /// Succeed when `nodes` selects none.
+    /// Succeed if the step selects no node.
     #[serde(default)]
     pub allow_empty: bool,
 }

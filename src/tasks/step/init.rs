@@ -39,8 +39,8 @@ const MEMBER_LIST_TIMEOUT: Duration = Duration::from_secs(5);
 /// - {name: init, timeout: 5m, init: {}}
 /// ```
 ///
-/// In clusters with only etcd, starts the founding members and waits until each knows a leader. From then on joinder watches etcd, and
-/// `kubeconfig` in the artifacts is the administrator's.
+/// In clusters with only etcd, starts the founding members and waits until each knows a leader. From then on joinder watches etcd, and the file
+/// `kubeconfig` in the artifacts gives admin access to the cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Init {}

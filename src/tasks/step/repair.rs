@@ -48,7 +48,7 @@ const SYSTEMCTL_TIMEOUT: Duration = Duration::from_secs(100);
 pub struct Repair {
     /// The target nodes. Default: all whose last join failed, and learners of deleted nodes.
     pub nodes: Option<Selector>,
-    /// Succeed when `nodes` selects none.
+    /// Succeed if the step selects no node.
     #[serde(default)]
     pub allow_empty: bool,
     /// Leave the node's learner in etcd if kubeadm had not yet written its manifest, as `kubeadm reset` alone does. The node's next

@@ -22,9 +22,8 @@ use joinder_model::workflow::{Findings, KeyPath, Selector};
 /// - {name: replace, replace: {nodes: cp3}, expect: {members: {voters: 3}}}
 /// ```
 ///
-/// Removes the members from etcd and the Node objects, creates new nodes, and joins them one after the other. The order matters: etcd
-/// accepts no new member while an old one is missing. Refuses to replace a node that still runs, and to remove a member if the others that
-/// respond are not a quorum.
+/// Removes the members from etcd and the Node objects, creates new nodes, and joins them one after the other. Refuses to replace a node that
+/// still runs, and to remove a member if the others that respond are not a quorum.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Replace {

@@ -48,9 +48,8 @@ const DELETE_NODE: &str = include_str!("shell/delete_node.sh");
 /// - {name: join again, join: {nodes: cp3}}
 /// ```
 ///
-/// Also removes the node from the load balancer, checks that its etcd member is gone, and deletes its Node object. CNI configuration
-/// and network rules are kept, as kubeadm does not remove them. If etcd or the API servers on the other nodes are
-/// restarting, the step waits up to a minute for them.
+/// The step checks that the node's etcd member is gone. CNI configuration and network rules are kept, as kubeadm does not remove them. If etcd
+/// or the API servers on the other nodes are restarting, the step waits up to a minute for them.
 ///
 /// kubeadm deletes etcd's data even if it could not remove the member, and the step then fails. Outside of tests,
 /// [remove the member first](../guides/recovery.md#reset-a-control-plane).
@@ -59,11 +58,11 @@ const DELETE_NODE: &str = include_str!("shell/delete_node.sh");
 pub struct Reset {
     /// The target nodes.
     pub nodes: Selector,
-    /// Succeed when `nodes` selects none.
+    /// Succeed if the step selects no node.
     #[serde(default)]
     pub allow_empty: bool,
-    /// Do only these parts, in this order: `drain` evicts its pods, for up to half of the task's `timeout`; `load-balancer` takes it out of that;
-    /// `kubeadm` resets it; `node-object` deletes its Node. Default: all but `drain`.
+    /// Do only these parts, in this order: `drain` evicts its pods, for up to half of the task's `timeout`; `load-balancer` removes it from the
+    /// load balancer; `kubeadm` resets it; `node-object` deletes its Node. Default: all but `drain`.
     pub only: Option<Vec<ResetPart>>,
 }
 

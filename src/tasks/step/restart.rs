@@ -54,7 +54,7 @@ pub struct Restart {
     /// Restart all selected nodes at the same time.
     #[serde(default)]
     pub parallel: bool,
-    /// Succeed when `nodes` selects none.
+    /// Succeed if the step selects no node.
     #[serde(default)]
     pub allow_empty: bool,
 }

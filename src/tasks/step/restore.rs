@@ -62,8 +62,6 @@ const RESTART_CLIENTS: &str = include_str!("shell/restart_clients.sh");
 ///
 /// Stops the API servers and etcd, gives all members the data of the same file, and starts them as a new cluster. Everything written after
 /// the backup is gone; `lostWrites` reports it, and does not count it as lost. The replaced data stays in `/var/lib/etcd-before-restore.*`.
-///
-/// Uses `etcdutl` of etcd's image. If the image has none, it uses the image's `etcdctl` with etcd 3.5, and otherwise the node's `etcdutl`.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Restore {

@@ -36,7 +36,7 @@ pub struct Scale {
     pub control_planes: Option<u8>,
     /// The number of workers. Default: unchanged.
     pub workers: Option<u8>,
-    /// The order in which new nodes join, as in `join`.
+    /// The order in which nodes join.
     #[serde(default)]
     pub order: Order,
 }

@@ -30,8 +30,6 @@ const QUERY_TIMEOUT: Duration = Duration::from_secs(3);
 /// - {name: first is ready, wait: {until: ready, nodes: first, within: 2m}}
 /// - {name: settle, wait: {time: 10s}}
 /// ```
-///
-/// Fails when the time is up, and reports the first and the last state that was seen.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Wait {
@@ -42,7 +40,7 @@ pub struct Wait {
     pub nodes: Option<Selector>,
     /// With `until`: how long that may take. Default: the task's `timeout`.
     pub within: Option<DurationSpec>,
-    /// Succeed when `nodes` selects none.
+    /// Succeed if the step selects no node.
     #[serde(default)]
     pub allow_empty: bool,
 }

@@ -61,8 +61,8 @@ pub struct ClusterSpec {
     #[serde(default, skip_serializing_if = "is_default")]
     pub timeouts: Timeouts,
     /// Changes to kubeadm's configuration, as YAML documents of the kinds `ClusterConfiguration`, `InitConfiguration`, `JoinConfiguration`,
-    /// `KubeletConfiguration` and `KubeProxyConfiguration`. Their keys replace joinder's own, lists as a whole (RFC 7386), but
-    /// `extraArgs` by name. Or the path of [a configuration file](config-files.md), relative to the workflow.
+    /// `KubeletConfiguration` and `KubeProxyConfiguration`. They are merged into joinder's own (RFC 7386): a list replaces the whole list,
+    /// except that `extraArgs` are merged by name. Or the path of [a configuration file](config-files.md), relative to the workflow.
     pub kubeadm: Option<String>,
     /// Settings for some of the nodes. If several entries select a node, the later one wins.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -157,7 +157,8 @@ pub struct Timeouts {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct EtcdSpec {
-    /// The version, such as `3.6.16`. It selects the image. Default, even if it is empty: that of the node image, or joinder's default.
+    /// The version, such as `3.6.16`. It selects the image. If it is missing or empty, the node image's version is used, or else joinder's
+    /// default.
     #[serde(default, deserialize_with = "none_if_empty")]
     pub version: Option<String>,
     /// Run an [external etcd](../guides/external-etcd.md) with TLS, as a systemd service. Default: kubeadm's stacked etcd.

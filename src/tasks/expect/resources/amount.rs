@@ -46,7 +46,7 @@ pub struct Amount<T> {
     pub max: Option<Limit<T>>,
     /// The bounds are percentages, as in `150%`, of this amount. Not for `cpuSeconds` and `peerBytes`, and not with `over: run`.
     pub ratio_to: Option<RatioTo>,
-    /// The period that is checked.
+    /// The period that is checked. Default: `step`.
     #[serde(default, rename = "over")]
     pub time_scope: TimeScope,
     /// Which nodes' amounts count.

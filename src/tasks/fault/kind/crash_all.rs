@@ -18,8 +18,6 @@ use joinder_model::workflow::Selector;
 /// ```
 ///
 /// Written data is not lost, because the machine keeps the page cache; `powerOff` loses it.
-///
-/// Proof: the exit codes of the containers.
 #[derive(Clone, Debug, PartialEq, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct CrashAll {}

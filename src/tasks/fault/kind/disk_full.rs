@@ -48,10 +48,8 @@ string_enum! {
 ///   - {id: full, on: {phase: kubelet-start}, do: {diskFull: {nodes: cp2}}}
 /// ```
 ///
-/// Control-plane nodes get [disks of their own](fault-injection.md#disks) for this. A running etcd has reserved 64 MB for its log, and notices
-/// when its database grows. On a machine without such disks, only an etcd that has no data yet can be given a full one.
-///
-/// Proof: a write fails because no space is left.
+/// Control-plane nodes get [disks of their own](fault-injection.md#disks) for this. A running etcd only notices when its database grows,
+/// because it has reserved 64 MB for its log. On a machine without such disks, the fault only works before etcd has any data.
 #[derive(Clone, Debug, PartialEq, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct DiskFull {

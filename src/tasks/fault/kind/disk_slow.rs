@@ -31,8 +31,6 @@ const RUN_ARGUMENTS: &str = r#"exec "$@""#;
 /// ```
 ///
 /// Control-plane nodes get [disks of their own](fault-injection.md#disks) for this. The limit also applies to an etcd that starts later.
-///
-/// Proof: a write from etcd's control group is slow.
 #[derive(Clone, Debug, PartialEq, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct DiskSlow {

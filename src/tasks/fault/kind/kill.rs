@@ -43,12 +43,10 @@ fn describe_end(signalled_pids: &[String], running: &ProcessList) -> Option<Stri
 ///
 /// A process gets SIGKILL. systemd and the kubelet restart their processes; kubeadm is not restarted. Nodes are killed by the container
 /// engine, and started when the fault ends. Written data is not lost, because the machine keeps the page cache.
-///
-/// Proof: the process has ended, or the exit code of the container.
 #[derive(Clone, Debug, PartialEq, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Kill {
-    /// What to kill.
+    /// The process to act on, or `node`.
     #[serde(rename = "what")]
     pub component: Component,
     /// The target nodes. Required, except for `capi-control-plane-manager`.

@@ -33,10 +33,9 @@ use joinder_model::workflow::{Findings, Selector};
 /// - {name: firewall, fault: {id: peers, do: {partition: {from: cp2, to: cp1, ports: [2380], reject: true}}}}
 /// ```
 ///
-/// `nft` rules on both sides drop the packets, including multicast, those of pods, and those of a virtual IP, wherever it moves. With `ports`
-/// they are a firewall, and with `reject` one that responds. A node that starts or resumes during the partition gets its rules then; a new node gets none.
-/// Traffic to the load balancer still arrives, unless `to` has `load-balancer`. joinder samples members from inside their nodes, so
-/// sampling continues.
+/// `nft` rules on both sides drop the packets, including multicast, those of pods, and those of a virtual IP, wherever it moves. A node that
+/// restarts stays disconnected, but one that is created later is not affected. Traffic to the load balancer still arrives, unless `to` has
+/// `load-balancer`.
 ///
 /// Proof: the number of packets that either side has dropped. Does not apply if the image has no `nft`.
 #[derive(Clone, Debug, PartialEq, Deserialize, JsonSchema)]
@@ -46,7 +45,7 @@ pub struct Partition {
     pub from: Selector,
     /// The nodes that they cannot reach.
     pub to: Selector,
-    /// Packets in the other direction still arrive, except those for a virtual IP that has yet to be resolved.
+    /// Packets in the other direction still arrive. Those for a virtual IP only do if the sender already knows its MAC address.
     #[serde(default)]
     pub one_way: bool,
     /// Only packets to these TCP ports, as with a firewall. Default: all packets.

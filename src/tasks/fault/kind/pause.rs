@@ -44,12 +44,10 @@ fn describe_pause(signalled_pids: &[String], running: &ProcessList) -> Option<St
 ///
 /// A process gets SIGSTOP, and SIGCONT at the end. Nodes are paused by the container engine. If kubeadm or Cluster API's manager is paused,
 /// `until` must be a duration, because the step waits for them.
-///
-/// Proof: the kernel, or the engine, reports the pause.
 #[derive(Clone, Debug, PartialEq, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Pause {
-    /// What to pause.
+    /// The process to act on, or `node`.
     #[serde(rename = "what")]
     pub component: Component,
     /// The target nodes; with `what: node`, also `load-balancer`. Required, except for `capi-control-plane-manager`.

@@ -27,8 +27,6 @@ use joinder_model::workflow::Selector;
 /// ```
 ///
 /// Control-plane nodes get [disks of their own](fault-injection.md#disks) for this. Other directories, and workers, lose nothing.
-///
-/// Proof: the disks were copied without the page cache, and the exit codes of the containers.
 #[derive(Clone, Debug, PartialEq, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct PowerOff {

@@ -44,13 +44,11 @@ fn describe_replacement(signalled_pids: &[String], running: &ProcessList) -> Opt
 /// ```
 ///
 /// A process gets SIGTERM, and systemd or the kubelet restarts it. Nodes are killed and started again.
-///
-/// Proof: a new process with the same name, or the exit code of the container.
 #[derive(Clone, Debug, PartialEq, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "RestartFault")]
 pub struct Restart {
-    /// What to restart.
+    /// The process to act on, or `node`.
     #[serde(rename = "what")]
     pub component: Component,
     /// The target nodes. Required, except for `capi-control-plane-manager`.

@@ -44,10 +44,8 @@ const WRAP_UP_TIME: Duration = Duration::from_secs(5);
 /// - {name: upgrade, timeout: 30m, capi: {kubernetes: v1.37}}
 /// ```
 ///
-/// The first such step creates a management cluster: one more node in the same network, with the managers of `joinder build capi-managers`.
-/// Their `KubeadmControlPlane` then creates and deletes Machines. For each, joinder makes a node and runs its bootstrap data, as cloud-init
-/// would. The step ends when all Machines are available and up to date, and their nodes run. Use it instead of `init`, `join`, `scale` and `upgrade`.
-/// The logs of the managers are in `cluster-api` in the artifacts.
+/// The first such step creates a management cluster: one more node in the same network, with the managers of `joinder build capi-managers`. The
+/// step ends when all Machines are available and up to date, and their nodes run. See [the guide](../guides/cluster-api.md).
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Capi {
@@ -55,8 +53,8 @@ pub struct Capi {
     pub version: Option<String>,
     /// The number of control-plane nodes. Default: unchanged, at first that of the cluster.
     pub replicas: Option<u8>,
-    /// Create all missing Machines at the same time. `KubeadmControlPlane` would create one after the other, so joinder writes them in its
-    /// place. Requires one that it has created.
+    /// Create all missing Machines at the same time. `KubeadmControlPlane` would create one after the other, so joinder creates the Machine
+    /// objects itself. The controller must already have created the first one.
     #[serde(default)]
     pub parallel: bool,
     /// Replace all Machines by new ones.

@@ -41,9 +41,9 @@ const UNGUARDED_NOTE: &str = "Ansible has not loaded joinder's plugin, so if it 
 /// The installer runs on the machine where joinder runs, like `cmd`. It also gets
 /// [variables that describe the nodes, and an Ansible inventory](../reference/installers.md#what-the-installer-gets).
 ///
-/// Fails with any exit code except 0, or if the last `kubeadm init`, `join` or `upgrade` on a node has failed. A failure that the installer
-/// has retried successfully does not fail the step. It also fails if a node was not set up, unless a later task joins nodes, or `expect`
-/// says how many there should be.
+/// Fails with any exit code except 0, or if the last `kubeadm init`, `join` or `upgrade` on a node has failed. A failure that the installer has
+/// retried successfully does not fail the step. It also fails if the installer leaves a node out, unless a later task joins nodes, or `expect`
+/// has the number of nodes or members.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Install {

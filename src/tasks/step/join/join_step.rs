@@ -41,7 +41,7 @@ use joinder_system::{shell, string_enum};
 pub struct Join {
     /// The target nodes. `init` creates the first control-plane node, so it only joins if it is named as `cp1` after a `reset`. Default: all.
     pub nodes: Option<Selector>,
-    /// The order in which they join.
+    /// The order in which nodes join.
     #[serde(default)]
     pub order: Order,
     /// With `parallel`: how many join at the same time. Default: all.
@@ -52,7 +52,7 @@ pub struct Join {
     pub seed: Option<u64>,
     /// Let the nodes arrive late, as machines do in a cloud or a rack. Default: no delay.
     pub provision: Option<Provision>,
-    /// Succeed when there is no node to join.
+    /// Succeed if the step selects no node.
     #[serde(default)]
     pub allow_empty: bool,
     /// The same as the task's `watchCalls`: record kubeadm's calls to etcd and to the API server.
@@ -60,8 +60,8 @@ pub struct Join {
     pub watch_calls: bool,
     /// Changes to the `JoinConfiguration` for these joins only, after those of `cluster`.
     pub kubeadm: Option<String>,
-    /// Further arguments of `kubeadm join`, such as `--ignore-preflight-errors=DirAvailable--var-lib-etcd`. joinder passes `--config`, so use `kubeadm`
-    /// for any flag that stands for a key of that file.
+    /// Further arguments of `kubeadm join`, such as `--ignore-preflight-errors=DirAvailable--var-lib-etcd`. joinder passes `--config`, so put
+    /// settings of the `JoinConfiguration`, such as the node's name, in the key `kubeadm` instead.
     #[serde(default)]
     pub args: Vec<String>,
 }

@@ -48,10 +48,9 @@ const POLL_INTERVAL: Duration = Duration::from_millis(500);
 ///     members: {voters: 3, learners: 0}
 /// ```
 ///
-/// The new version comes from a node image, which joinder finds as it does the cluster's. The step ends when each node is
-/// Ready, every process is the new version, and the static pods are those of the manifests. After a failure, the same step again continues the upgrade.
-/// The kubeadm of `--kubeadm` stays in use, unless it is older than the new version.
-/// The task's default `timeout` is 5 minutes, plus 5 for each control-plane node and 2 for each worker, and at least 10.
+/// The new version needs a node image. The step ends when each node is Ready, every process is the new version, and the static pods are those
+/// of the manifests. To continue a failed upgrade, repeat the step. The kubeadm of `--kubeadm` stays in use, unless it is older than the new
+/// version. The task's default `timeout` is 5 minutes, plus 5 for each control-plane node and 2 for each worker, and at least 10.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Upgrade {
