@@ -96,7 +96,7 @@ fn the_page_of_steps_is_up_to_date() {
     keys.retain(|key| !matches!(*key, "import" | "expect"));
 
     let links = links_to_sections(&keys);
-    let sections = language::sections(&types, "Task", &keys);
+    let sections = language::sections(&types, "Task", &keys, &["allowEmpty"]);
 
     assert_page_is_up_to_date(STEPS, &format!("{STEPS_HEAD}\n{links}\n{sections}"));
 }
@@ -104,7 +104,12 @@ fn the_page_of_steps_is_up_to_date() {
 #[test]
 fn the_page_of_expectations_is_up_to_date() {
     let links = links_to_sections(Expectations::KEYS);
-    let sections = language::sections(&language::types(), "Expectations", Expectations::KEYS);
+    let sections = language::sections(
+        &language::types(),
+        "Expectations",
+        Expectations::KEYS,
+        &["over", "when"],
+    );
 
     assert_page_is_up_to_date(
         EXPECTATIONS,
@@ -121,7 +126,7 @@ fn the_page_of_faults_is_up_to_date() {
     let fault_table = language::table(&defs["Fault"], defs);
     let links = links_to_sections(&keys);
     let trigger_table = language::table(&defs["Trigger"], defs);
-    let sections = language::sections(&types, "Action", &keys);
+    let sections = language::sections(&types, "Action", &keys, &["what"]);
 
     let page = format!(
         "{FAULTS_HEAD}{fault_table}\nKeys of `do`: {links}\n\n## Triggers\n{trigger_table}{sections}"

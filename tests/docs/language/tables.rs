@@ -1,10 +1,13 @@
 //! Markdown for the reference pages, made from the descriptions in the schema.
 
+use std::collections::BTreeMap;
 use std::fmt::Write;
 
 use serde_json::Value;
 
 use super::json_schema::{referenced_name, resolve};
+
+const TABLE_HEADER: &str = "\n| key | type | default | description |\n|---|---|---|---|\n";
 
 /// What the reference calls a type, with the place that explains it.
 const TYPE_NAMES: [(&str, &str); 18] = [
@@ -28,23 +31,77 @@ const TYPE_NAMES: [(&str, &str); 18] = [
         "Compare_Span",
         "duration or [bounds](../workflows.md#expectations)",
     ),
-    ("Limit_Span", "duration or percentage"),
-    ("Limit_Size", "size or percentage"),
+    ("Limit_Span", "duration, size or percentage"),
+    ("Limit_Size", "duration, size or percentage"),
     ("When", "[versions](../workflows.md#tasks)"),
     ("Percent", "percentage"),
 ];
 
 /// A section for each of these keys of a type: what it does, a table of its keys, and its examples.
-pub(crate) fn sections(types: &Value, parent: &str, keys: &[&str]) -> String {
+///
+/// `common_keys` mean the same in each of these tables, so a last section describes them once.
+pub(crate) fn sections(types: &Value, parent: &str, keys: &[&str], common_keys: &[&str]) -> String {
     let defs = &types["$defs"];
     let properties = &defs[parent]["properties"];
-    keys.iter()
-        .map(|key| section(key, &properties[*key], defs))
-        .collect()
+
+    let mut common = CommonKeys {
+        names: common_keys,
+        rows: BTreeMap::new(),
+    };
+    let mut text = String::new();
+    for key in keys {
+        text.push_str(&section(key, &properties[*key], defs, &mut common));
+    }
+
+    text.push_str("\n## Common keys\n");
+    text.push_str(TABLE_HEADER);
+    text.extend(common.rows.into_values());
+    text
+}
+
+/// The keys that are moved out of the sections of a page.
+struct CommonKeys<'a> {
+    names: &'a [&'a str],
+    rows: BTreeMap<&'a str, String>,
+}
+
+impl CommonKeys<'_> {
+    /// The table of the section `key` without the common keys, followed by links to those that it has.
+    fn table_without_them(&mut self, key: &str, map: &Value, defs: &Value) -> String {
+        let mut own = map.clone();
+        let mut links = Vec::new();
+        for &name in self.names {
+            if map["properties"].get(name).is_none() {
+                continue;
+            }
+            let key_row = row(map, name, defs);
+            if let Some(earlier) = self.rows.insert(name, key_row.clone()) {
+                assert_eq!(earlier, key_row, "`{name}` differs between sections");
+            }
+
+            let own_properties = own["properties"].as_object_mut().expect("keys");
+            own_properties.remove(name);
+            links.push(format!("[`{name}`](#common-keys)"));
+        }
+
+        let mut text = table(&own, defs);
+        if !links.is_empty() {
+            let _ = write!(text, "\n`{key}` also takes {}.\n", join_with_and(&links));
+        }
+        text
+    }
+}
+
+/// `a`, `a and b`, or `a, b and c`.
+fn join_with_and(words: &[String]) -> String {
+    match words {
+        [] | [_] => words.concat(),
+        [others @ .., last] => format!("{} and {last}", others.join(", ")),
+    }
 }
 
 /// The section on one key: the first paragraph of its description, its type or a table of its keys, and the other paragraphs.
-fn section(key: &str, property: &Value, defs: &Value) -> String {
+fn section(key: &str, property: &Value, defs: &Value, common: &mut CommonKeys<'_>) -> String {
     let property = flattened_definition(key, defs).unwrap_or_else(|| without_null(property));
     let definition = resolve(property, defs);
     let description = property
@@ -62,7 +119,7 @@ fn section(key: &str, property: &Value, defs: &Value) -> String {
             Some(item) => resolve(item, defs),
             None => definition,
         };
-        text.push_str(&table(map, defs));
+        text.push_str(&common.table_without_them(key, map, defs));
     }
     if !details.is_empty() {
         let _ = write!(text, "\n{details}\n");
@@ -85,9 +142,9 @@ fn flattened_definition<'a>(key: &str, defs: &'a Value) -> Option<&'a Value> {
 
 /// A map inside another one, which gets a table of its own.
 struct NestedMap<'a> {
-    /// The keys that have this type.
+    /// The keys whose types have this table.
     keys: Vec<&'a str>,
-    schema: &'a Value,
+    table: String,
 }
 
 /// A Markdown table of a map's keys, with the required ones first, followed by a table for each map inside it.
@@ -101,21 +158,22 @@ pub(crate) fn table(map: &Value, defs: &Value) -> String {
     let mut keys: Vec<&str> = properties.keys().map(String::as_str).collect();
     keys.sort_by_key(|key| (!is_required(map, key), !is_alternative(map, key)));
 
-    let mut text = "\n| key | type | default | description |\n|---|---|---|---|\n".to_owned();
+    let mut text = TABLE_HEADER.to_owned();
     let mut nested_maps: Vec<NestedMap<'_>> = Vec::new();
     for key in keys {
         text.push_str(&row(map, key, defs));
         let Some(schema) = nested_map(&properties[key], defs) else {
             continue;
         };
+        let nested_table = table(schema, defs);
         match nested_maps
             .iter_mut()
-            .find(|nested| nested.schema == schema)
+            .find(|nested| nested.table == nested_table)
         {
             Some(nested) => nested.keys.push(key),
             None => nested_maps.push(NestedMap {
                 keys: vec![key],
-                schema,
+                table: nested_table,
             }),
         }
     }
@@ -125,8 +183,8 @@ pub(crate) fn table(map: &Value, defs: &Value) -> String {
         let _ = write!(
             text,
             "\nKeys of {}:\n{}",
-            keys.join(" and "),
-            table(nested.schema, defs)
+            join_with_and(&keys),
+            nested.table
         );
     }
     text
@@ -143,10 +201,11 @@ fn row(map: &Value, key: &str, defs: &Value) -> String {
     let default = match property.get("default") {
         _ if is_required(map, key) => "required".to_owned(),
         _ if is_alternative(map, key) => "one of these is required".to_owned(),
-        Some(Value::String(word)) if word.is_empty() => String::new(),
-        Some(Value::String(word)) => format!("`{word}`"),
-        Some(Value::Array(_) | Value::Object(_)) => "none".to_owned(),
-        Some(value) if !value.is_null() => format!("`{value}`"),
+        Some(Value::String(word)) if !word.is_empty() => format!("`{word}`"),
+        Some(Value::Array(_) | Value::Object(_)) if described_default.is_empty() => {
+            "none".to_owned()
+        }
+        Some(value @ (Value::Bool(_) | Value::Number(_))) => format!("`{value}`"),
         _ => described_default.trim_end_matches('.').to_owned(),
     };
 
