@@ -43,7 +43,7 @@ const KUBELET_KUBECONFIG: &str = "/etc/kubernetes/kubelet.conf";
 /// deployments kube-system/coredns spec.replicas: 2
 /// ```
 ///
-/// [`joinder qualify`](../guides/qualify.md) also compares these lines between two builds. Inconclusive if a node or the API does not respond.
+/// Inconclusive if a node or the API does not respond.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields, rename_all = "camelCase")]
 pub struct Changes {

@@ -31,7 +31,7 @@ const MAX_EVIDENCE: usize = 20;
 /// ```
 ///
 /// After the step, joinder reads everything that its own clients have written since `init`, and compares it with the acknowledged writes.
-/// The invariant `damage-lost-writes` does that before a cluster ends; this expectation does it now, and can allow a loss.
+/// Unlike the invariant `damage-lost-writes`, this expectation can allow a loss.
 /// Inconclusive if etcd cannot be read within 30 s, or if nothing was acknowledged.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]

@@ -34,8 +34,8 @@ const WAIT_UNTIL_AVAILABLE: &str =
 ///     progress: {within: 30s}
 /// ```
 ///
-/// joinder creates the Deployment with `kubectl` in a control-plane node, and deletes it afterwards. It uses the image of CoreDNS, so
-/// nothing is pulled. Inconclusive if it took too long while the machine was busy.
+/// It uses the image of CoreDNS, so nothing is pulled. joinder deletes the Deployment afterwards. Inconclusive if it took too long while
+/// the machine was busy.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Progress {

@@ -40,7 +40,7 @@ const MAX_LISTED_FACTS: usize = 6;
 /// `$SUBNET.2` for a node's address. The field of `kubeadm-flags.env` is `flags`. Key material, times, secrets and etcd's initial cluster are
 /// not among the facts.
 ///
-/// [`joinder explore`](../guides/explore.md) writes this expectation. Inconclusive if a source does not respond.
+/// Inconclusive if a source does not respond.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, Serialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct ExpectedState {

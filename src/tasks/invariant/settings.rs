@@ -18,7 +18,7 @@ pub struct Invariants {
     /// Invariants that are not checked.
     #[serde(default)]
     pub off: Vec<Invariant>,
-    /// Invariants that must be violated at some time: the case fails if one of them never is.
+    /// Invariants that must be violated at some time: the case fails if one of them holds.
     #[serde(default)]
     pub violated: Vec<Invariant>,
     /// kinder's workflows reset nodes in any order, and cannot declare that.

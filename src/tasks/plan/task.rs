@@ -252,7 +252,7 @@ macro_rules! steps {
             /// - {name: end it, heal: split}
             /// ```
             ///
-            /// Without `on` it is injected immediately. Fails if it could not be injected.
+            /// Fails if it could not be injected.
             Fault(Box<Fault>),
             /// Ends the `fault` with this id, and checks that it had an effect.
             ///

@@ -23,7 +23,6 @@ const MOVE_TIMEOUT: Duration = Duration::from_secs(10);
 ///
 /// ```yaml
 /// - {name: backup, backup: {}}
-/// - {name: backup of the leader, backup: {via: leader}}
 /// ```
 ///
 /// The snapshot is copied to `/var/lib/etcd-backup.db` on each control-plane node, and replaces an earlier one.

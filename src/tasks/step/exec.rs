@@ -32,8 +32,6 @@ const MAX_COMMAND_IN_ERROR: usize = 60;
 ///       kubectl --kubeconfig /etc/kubernetes/admin.conf get nodes
 ///       echo "level $LEVEL"
 ///     output: {contains: [control-plane, level 3], lacks: [error]}
-/// - name: no such file
-///   exec: {nodes: [cp2, workers], command: [test, -e, /no/such], exitCode: 1, parallel: true}
 /// ```
 ///
 /// `kubectl` and `etcdctl` need no flags on a control-plane node. The steps `init` and `join` leave the node's configuration in

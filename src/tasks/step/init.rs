@@ -35,10 +35,6 @@ const MEMBER_LIST_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Runs `kubeadm init --upload-certs` on the first control-plane node. Creates the nodes if no earlier task did.
 ///
-/// ```yaml
-/// - {name: init, timeout: 5m, init: {}}
-/// ```
-///
 /// In clusters with only etcd, starts the founding members and waits until each knows a leader. From then on joinder watches etcd, and the file
 /// `kubeconfig` in the artifacts gives admin access to the cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, JsonSchema)]

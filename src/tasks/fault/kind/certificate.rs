@@ -38,7 +38,7 @@ const UNLOCK: &str = r#"rm -f "$1""#;
 ///   - {id: expired, on: {phase: kubelet-start}, do: {certificate: {nodes: cp2, of: etcd-peer, flaw: expired}}}
 /// ```
 ///
-/// The cluster's own etcd CA signs it, except with `wrong-ca`. etcd reads its files at each handshake, and open connections are not
+/// etcd reads its files at each handshake, and open connections are not
 /// affected, so trigger the fault before etcd starts, as in the example. Only one fault at a time can change a certificate.
 ///
 /// Proof: an etcd or an API server logs exactly this flaw afterwards. Does not apply if the certificate, or etcd's CA and its key, are not

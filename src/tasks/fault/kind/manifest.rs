@@ -28,7 +28,7 @@ const SCRIPTS: Scripts = Scripts {
 ///   - {id: image, on: {event: learner-announced}, do: {manifest: {nodes: cp2, of: etcd, image: 'nowhere.invalid/etcd:none'}}}
 /// ```
 ///
-/// The file is changed as soon as it exists. An existing flag gets the new value; any other is added at the end. Only one fault at a time can
+/// The file is changed as soon as it exists. Only one fault at a time can
 /// change a manifest. If something else has changed or removed the file in the meantime, it is not restored. The kubelet may start the pod
 /// before the change; the example `faults/manifests` pauses it to prevent that.
 ///

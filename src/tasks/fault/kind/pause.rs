@@ -42,7 +42,7 @@ fn describe_pause(signalled_pids: &[String], running: &ProcessList) -> Option<St
 ///   - {id: still, on: {event: learner-announced}, do: {pause: {what: etcd, nodes: first}}, until: 3s}
 /// ```
 ///
-/// A process gets SIGSTOP, and SIGCONT at the end. Nodes are paused by the container engine. If kubeadm or Cluster API's manager is paused,
+/// A process gets SIGSTOP, and SIGCONT at the end. If kubeadm or Cluster API's manager is paused,
 /// `until` must be a duration, because the step waits for them.
 #[derive(Clone, Debug, PartialEq, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]

@@ -41,7 +41,6 @@ const WRAP_UP_TIME: Duration = Duration::from_secs(5);
 /// ```yaml
 /// - {name: grow, timeout: 15m, capi: {replicas: 3}, expect: {members: {voters: 3}}}
 /// - {name: replace all, timeout: 30m, capi: {rollout: true, maxSurge: 0}}
-/// - {name: upgrade, timeout: 30m, capi: {kubernetes: v1.37}}
 /// ```
 ///
 /// The first such step creates a management cluster: one more node in the same network, with the managers of `joinder build capi-managers`. The

@@ -25,15 +25,10 @@ use joinder_model::workflow::{DurationSpec, Findings, KeyPath, Selector};
 /// cluster: {etcd: {members: 1, nodes: 3}}
 /// tasks:
 /// - {name: init, init: {}}
-/// - {name: entries, member: {put: {entries: 100, size: 4KiB}}}
 /// - {name: second, member: {add: {node: etcd2, as: learner}}}
 /// - {name: full, member: {add: {node: etcd3, via: etcd1}, fails: too many learner}}
 /// - {name: runs, member: {start: {node: etcd2, until: serving, within: 30s, delay: 1s}}}
 /// - {name: votes, member: {promote: {node: etcd2, within: 10s}}, expect: {members: {voters: 2}}}
-/// - {name: leads, member: {moveLeader: {to: etcd2}}}
-/// - {name: dies, member: {stop: {node: etcd2, how: kill}}}
-/// - {name: comes back, member: {start: {node: etcd2, version: 3.7.3}}}
-/// - {name: moves, member: {update: {node: etcd2, peerUrl: 'https://10.213.9.9:2380'}}}
 /// - {name: leaves, member: {remove: {node: etcd2, within: 20s}}}
 /// ```
 ///
