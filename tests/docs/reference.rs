@@ -32,8 +32,8 @@ const EXPECTATIONS_HEAD: &str = "# Expectations
 
 <!-- Made from the comments in src/tasks/expect: JOINDER_UPDATE=1 cargo test --test docs up_to_date -->
 
-The keys of `expect` in a task of a [workflow](../workflows.md#expectations). They are judged after the step, and all of them must hold. One that could
-not be seen is inconclusive: it has neither passed nor failed.
+The keys of `expect` in a task of a [workflow](../workflows.md#expectations). Each is a check that runs after the step. It passes, fails, or is
+inconclusive if joinder could not collect the evidence.
 ";
 
 const FILE: &str = "docs/reference/file.md";
@@ -96,7 +96,7 @@ fn the_page_of_steps_is_up_to_date() {
     keys.retain(|key| !matches!(*key, "import" | "expect"));
 
     let links = links_to_sections(&keys);
-    let sections = language::sections(&types, "Task", &keys);
+    let sections = language::sections(&types, "Task", &keys, &["allowEmpty"]);
 
     assert_page_is_up_to_date(STEPS, &format!("{STEPS_HEAD}\n{links}\n{sections}"));
 }
@@ -104,7 +104,12 @@ fn the_page_of_steps_is_up_to_date() {
 #[test]
 fn the_page_of_expectations_is_up_to_date() {
     let links = links_to_sections(Expectations::KEYS);
-    let sections = language::sections(&language::types(), "Expectations", Expectations::KEYS);
+    let sections = language::sections(
+        &language::types(),
+        "Expectations",
+        Expectations::KEYS,
+        &["over", "when"],
+    );
 
     assert_page_is_up_to_date(
         EXPECTATIONS,
@@ -121,7 +126,7 @@ fn the_page_of_faults_is_up_to_date() {
     let fault_table = language::table(&defs["Fault"], defs);
     let links = links_to_sections(&keys);
     let trigger_table = language::table(&defs["Trigger"], defs);
-    let sections = language::sections(&types, "Action", &keys);
+    let sections = language::sections(&types, "Action", &keys, &["what"]);
 
     let page = format!(
         "{FAULTS_HEAD}{fault_table}\nKeys of `do`: {links}\n\n## Triggers\n{trigger_table}{sections}"

@@ -43,7 +43,7 @@ const KUBELET_KUBECONFIG: &str = "/etc/kubernetes/kubelet.conf";
 /// deployments kube-system/coredns spec.replicas: 2
 /// ```
 ///
-/// [`joinder qualify`](../guides/qualify.md) also compares these lines between two builds. Inconclusive if a node or the API does not respond.
+/// Inconclusive if a node or the API does not respond.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields, rename_all = "camelCase")]
 pub struct Changes {
@@ -51,7 +51,8 @@ pub struct Changes {
     pub adds: Vec<String>,
     /// Each text matches lines before the step, and all of those lines remain.
     pub keeps: Vec<String>,
-    /// On these nodes, each certificate is replaced by a valid one with the same names, usages and CA. CAs and the kubelet's are not.
+    /// On these nodes, each certificate is replaced by a valid one with the same names, usages and CA. CAs and the kubelet's certificates are
+    /// exempt.
     pub renews: Option<Selector>,
     /// On these nodes, no private key of kubeadm or the kubelet is left, except in backups.
     pub removes_keys: Option<Selector>,

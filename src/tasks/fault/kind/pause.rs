@@ -42,14 +42,12 @@ fn describe_pause(signalled_pids: &[String], running: &ProcessList) -> Option<St
 ///   - {id: still, on: {event: learner-announced}, do: {pause: {what: etcd, nodes: first}}, until: 3s}
 /// ```
 ///
-/// A process gets SIGSTOP, and SIGCONT at the end. Nodes are paused by the container engine. If kubeadm or Cluster API's manager is paused,
+/// A process gets SIGSTOP, and SIGCONT at the end. If kubeadm or Cluster API's manager is paused,
 /// `until` must be a duration, because the step waits for them.
-///
-/// Proof: the kernel, or the engine, reports the pause.
 #[derive(Clone, Debug, PartialEq, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Pause {
-    /// What to pause.
+    /// The process to act on, or `node`.
     #[serde(rename = "what")]
     pub component: Component,
     /// The target nodes; with `what: node`, also `load-balancer`. Required, except for `capi-control-plane-manager`.
