@@ -553,30 +553,28 @@ fn the_readme_shows_the_example_that_it_names() {
 
 /// Commands for people in trouble must work: a workflow runs each block of the guide.
 #[test]
-fn workflows_run_every_command_of_the_guides_without_joinder() {
-    for (guide, workflow) in [("recovery", "runbook"), ("replace-ca", "ca-rotated")] {
-        let workflow = trim_lines(&read(&format!("workflows/lifecycle/{workflow}.yaml")));
-        let mut blocks = blocks(&format!("docs/guides/{guide}.md"));
-        blocks.retain(|block| block.language != "text");
+fn a_workflow_runs_every_command_of_the_recovery_guide() {
+    let workflow = trim_lines(&read("workflows/lifecycle/runbook.yaml"));
+    let mut blocks = blocks("docs/guides/recovery.md");
+    blocks.retain(|block| block.language != "text");
 
-        assert!(blocks.len() > 3);
-        for block in blocks {
-            // the workflow has its own values for what the reader fills in
-            let commands = [
-                "address=ADDRESS node=NAME\n",
-                "backup=FILE\n",
-                "backup=DIR\n",
-                "peer=PEER\n",
-            ]
-            .iter()
-            .find_map(|first_line| block.text.strip_prefix(first_line));
-            let text = trim_lines(commands.unwrap_or(&block.text));
-            assert!(
-                workflow.contains(&text),
-                "not in the workflow:\n{}",
-                block.text
-            );
-        }
+    assert!(blocks.len() > 3);
+    for block in blocks {
+        // the workflow has its own values for what the reader fills in
+        let commands = [
+            "address=ADDRESS node=NAME\n",
+            "backup=FILE\n",
+            "backup=DIR\n",
+            "peer=PEER\n",
+        ]
+        .iter()
+        .find_map(|first_line| block.text.strip_prefix(first_line));
+        let text = trim_lines(commands.unwrap_or(&block.text));
+        assert!(
+            workflow.contains(&text),
+            "not in the workflow:\n{}",
+            block.text
+        );
     }
 }
 

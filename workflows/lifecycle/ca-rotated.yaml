@@ -1,12 +1,15 @@
 # yaml-language-server: $schema=../../schema/workflow.v2.json
-# The commands of docs/guides/replace-ca.md as they are there; a test compares the two. kubeadm has no command for it.
+# kubeadm has no command that replaces the Kubernetes, etcd and front-proxy CAs, so these scripts do it: trust both CAs, issue certificates
+# from the new one, forget the old one. Each script must have ended on all its nodes before the next begins, and no node may join or upgrade meanwhile.
+# A real cluster needs more: a backup first, the new CA and a new certificate in each kubeconfig outside of it, and a restart of the pods that no rollout
+# replaces. All join tokens are deleted. The service account key, sa.key, is not replaced, although whoever has the CAs' keys probably has it too.
 version: 2
 summary: All certificate authorities are replaced while clients write, and another control plane joins
 cluster:
   name: ca-rotated
   controlPlanes: 4
   workers: 1
-  # not the defaults, which the guide must not rely on
+  # not the defaults, which the scripts must not rely on
   kubeadm: |
     kind: ClusterConfiguration
     encryptionAlgorithm: ECDSA-P256

@@ -36,7 +36,7 @@ const SCHEMA_DESCRIPTION: &str = r"How the joins of the task end.
 - `ok`: all succeed.
 - a map from nodes to how they fail. All others succeed. `fails` is a part of kubeadm's error, or `it was killed` if a fault did that; `residue`
   (optional) is what the join leaves in etcd: `none`, `unnamed-learner`, `named-learner` or `voter`.
-- `oracle`: as joinder [predicts](predictions.md) from the versions and from the state before the task. Only for joins in parallel or `serial`, without
+- `oracle`: as joinder [predicts](../../workflows/oracle/README.md) from the versions and from the state before the task. Only for joins in parallel or `serial`, without
   `inFlight`, `jitter` and faults of the task.
 
 If exactly the expected joins fail, the task passes. For tasks with `join`, `scale`, `install` or `watchKubeadm`. A join that was retried counts as failed. Inconclusive if no join, or not the expected one, was seen to

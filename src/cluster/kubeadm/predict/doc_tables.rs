@@ -1,4 +1,4 @@
-//! Tests of the predictions, and the tables of `docs/reference/predictions.md` and `workflows/oracle/README.md`.
+//! Tests of the predictions, and the table of `workflows/oracle/README.md`.
 
 use std::time::Duration;
 
@@ -295,13 +295,6 @@ fn row_with_queue() -> Row {
     }
 }
 
-fn table_of_rules() -> String {
-    let rows =
-        RULES.map(|rule| format!("| `{}` | {} | {} |\n", rule.id, rule.statement, rule.source));
-
-    format!("| rule | says | source |\n|---|---|---|\n{}", rows.concat())
-}
-
 /// Builds the Markdown table that shows, for each example situation, the prediction for a new and an old release of kubeadm, and the
 /// workflow that checks it on a real cluster.
 fn table_of_situations() -> String {
@@ -362,12 +355,7 @@ fn assert_table_is_up_to_date(file: &str, head: &str, table: &str) {
 }
 
 #[test]
-fn the_pages_have_the_rules_and_their_predictions() {
-    assert_table_is_up_to_date(
-        "docs/reference/predictions.md",
-        "| rule |",
-        &table_of_rules(),
-    );
+fn the_page_has_the_predictions() {
     assert_table_is_up_to_date(
         "workflows/oracle/README.md",
         "| situation |",

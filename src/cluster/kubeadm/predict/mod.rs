@@ -1,5 +1,5 @@
 //! May the next control plane join now ([`advise`]), and how will joins end ([`predict`])? Both follow kubeadm's and etcd's rules by
-//! version, from what was seen of a cluster. Pure. `docs/reference/predictions.md` lists the rules.
+//! version, from what was seen of a cluster. Pure. `rules.rs` lists the rules.
 //!
 //! Predictions are committed before they are run (`workflows/oracle/README.md`). Where no rule applies, nothing is
 //! predicted.

@@ -5,11 +5,11 @@
 pub struct Rule {
     pub id: &'static str,
     pub statement: &'static str,
-    /// Where upstream's code or history shows it.
+    /// Where upstream's code or history shows it. "inferred" marks a rule that was read from the sources.
     pub source: &'static str,
 }
 
-/// All rules, in the order in which a join meets them. A test writes them into the documentation.
+/// All rules, in the order in which a join meets them.
 #[cfg(test)]
 pub(super) const RULES: [Rule; 13] = [
     JOIN_NEEDS_QUORUM,
