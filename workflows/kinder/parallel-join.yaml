@@ -1,5 +1,5 @@
 # Run it: kinder test workflow workflows/kinder/parallel-join.yaml ./artifacts
-# A Prow job for it: docs/reference/kinder.md, "Parallel joins in kubeadm's CI"
+# A Prow job for it: examples/kubeadm-ci
 version: 1
 summary: |
   Two control planes run kubeadm join at the same time.

@@ -4,6 +4,9 @@
 //! `redirect` leads kubeadm's connections to the proxy, `certificates` lets it pass for both sides, and `connection` handles one
 //! connection. `proxied_call` applies the faults that `fault_rules` selects to one call, and `forward` passes it on.
 //!
+//! For etcd, connections to port 2379 are redirected, except those to 127.0.0.1, so the API server and the samplers are not affected.
+//! Connections to the API server pass through uninspected if the cluster has no `ca.key` when the fault is armed, or if they do not use HTTP/2.
+//!
 //! The proxy that disturbs calls runs in the node and speaks HTTP/2 itself. Only there can the original destination of a
 //! redirected connection be read, and only below a server library can a call continue after its client has given up.
 

@@ -1,4 +1,7 @@
 //! Merges the trials that have gone wrong for the same reason.
+//!
+//! Later trials that fail in the same way join a finding without being repeated. Clean failures at calls that kubeadm does not retry
+//! form one finding, which counts as known only if all of its failures are known.
 
 use super::fault_trials::Trial;
 use super::journal::{Journal, ObservedLoss, Verification, VerificationVerdict};

@@ -1,4 +1,9 @@
 //! Decides which trials share a run of kubeadm, and in which order the runs take place.
+//!
+//! Most trials pass, so one run has one kind of fault at all of its points. Kills form a chain: kubeadm is killed at the first point,
+//! started again, killed at the second point, and so on. A trial passes in a shared run if its fault took effect, kubeadm retried the
+//! call, and the whole run passed; otherwise it is repeated, if necessary alone. After a failure the faults are bisected, and the cause
+//! may be a combination.
 
 use super::baseline::Baseline;
 use super::explored_task::Subject;

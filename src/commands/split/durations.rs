@@ -10,7 +10,7 @@ use joinder_model::ledger::short_name;
 use joinder_model::ledger::statistics::quantile;
 use joinder_tasks::plan::{Language, Plan, Step};
 
-/// The rounds of the project's last qualification.
+/// The rounds of the project's last qualification. They were recorded with `--jobs 2`, which can double their times.
 const QUALIFICATION_ROUNDS: &str = include_str!("../../../docs/results/rounds/qualify.jsonl");
 /// The rounds of `scripts/verify examples`.
 const EXAMPLE_ROUNDS: &str = include_str!("../../../docs/results/rounds/examples.jsonl");

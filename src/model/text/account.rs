@@ -19,7 +19,7 @@ const MAX_LINES_OF_EVENT: usize = 12;
 /// Tells a command from prose.
 const COMMAND_INDENT: &str = "   ";
 
-/// `docs/guides/read-the-report.md` describes its keys. Only `headline` is never empty.
+/// `docs/reference/artifacts.md` describes its keys. Only `headline` is never empty.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Account {

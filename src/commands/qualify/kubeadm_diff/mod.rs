@@ -3,6 +3,18 @@
 //! `scenarios/*.yaml` and a build's `--help` give the scenarios. The scripts in `node/` run each in a container and return a record,
 //! which becomes an observation without keys, times and versions. The observations of both builds give a report. Start at `run.rs`.
 //! `cluster_steps.rs` adds observations from real clusters.
+//!
+//! What the scenarios vary:
+//! - Facts about the host come from a trace of kubeadm: each path that it looks at is created or removed, each service is started or
+//!   stopped, and files that it reads, such as `/proc/swaps`, get other contents.
+//! - Settings vary one at a time, and in combinations that cover all pairs of values. A combination that shows a change is reduced to
+//!   the settings that it needs, whose positions follow its ID: `5c1e07a9:3,17`.
+//! - Most scenarios choose ECDSA keys, which are quicker to create than kubeadm's default.
+//! - An upgrade starts from the same build's files, labelled with the previous version.
+//!
+//! Each of these is one change: similar edits of one field in any document; a new tag of an image; a new or removed item of a list;
+//! files that are now written, deleted or left alone in the same scenarios; an error or a preflight check in all commands; the printed
+//! lines of one command.
 
 mod accepted;
 mod binary_check;

@@ -26,16 +26,23 @@ pub(super) const LEDGER_FORMAT: u32 = 1;
 /// Enough for the complete errors of many kubeadm commands.
 pub(super) const MAX_REASON_CHARS: usize = 64_000;
 
-/// A round of a case. The keys are described in `docs/reference/ledgers.md`.
+/// A round of a case. `docs/reference/ledgers.md` describes the main keys, and refers users to this type for the others.
+///
+/// If several files have copies of one round that differ, the worst counts. `scripts/verify examples` adds the key `verified`: the
+/// `example`, a `checksum` of its inputs, and whether its result was `as_stated`.
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(expecting = "struct Entry")]
 pub struct LedgerEntry {
+    /// A line with a newer format than joinder supports is skipped and reported.
     format: u32,
     #[serde(rename = "run")]
     pub run_id: String,
+    /// The version that has written the line.
     #[serde(rename = "joinder")]
     pub joinder_version: String,
+    /// Only a release build has one.
     commit: Option<String>,
+    /// The start of the round, in UTC.
     began: Timestamp,
     pub workflow: String,
     /// Distinguishes workflows with the same short name. Ledgers of joinder 0.2.0 lack it.
@@ -55,14 +62,16 @@ pub struct LedgerEntry {
     /// The image that the last step `upgrade` goes to.
     #[serde(rename = "upgrade", default, skip_serializing_if = "Option::is_none")]
     pub upgrade_image: Option<UsedImage>,
+    /// The binaries of `--kubeadm`, `--kubelet` and `--etcd`, and the changes by `--config`, `--endpoint`, `--ip-family`, `--volume` and `--patience`.
     #[serde(rename = "custom")]
     pub customizations: Vec<String>,
     /// Identifies the contents of the files among `customizations`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub inputs_id: Option<String>,
+    /// Whether the cluster ran with `--fast`.
     #[serde(rename = "fast", default, skip_serializing_if = "std::ops::Not::not")]
     pub is_fast: bool,
-    /// Ledgers before joinder 0.6 lack it.
+    /// Whether only its upgrades were fast. Ledgers before joinder 0.6 lack it.
     #[serde(
         rename = "fast_upgrades",
         default,
@@ -84,23 +93,28 @@ pub struct LedgerEntry {
     pub account: Option<Box<Account>>,
     #[serde(rename = "ms")]
     pub millis: RoundTimes,
-    /// By component. Ledgers of joinder 0.4 lack it.
+    /// By component: `etcd`, `kube-apiserver` and `kubelet`. Ledgers of joinder 0.4 lack it.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub resources: BTreeMap<String, ResourceUse>,
+    /// What each added member has cost, with the keys of the table in `docs/reference/ledgers.md`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     new_members: Vec<MemberCost>,
+    /// Whether the machine was overloaded for 15 s or more.
     #[serde(
         rename = "overloaded",
         default,
         skip_serializing_if = "std::ops::Not::not"
     )]
     is_overloaded: bool,
+    /// The load average when the round ended.
     #[serde(rename = "load")]
     load_average: Option<f64>,
+    /// The machine's number of CPUs.
     processors: Option<usize>,
+    /// The host name, the Node of a pod, or the value of `JOINDER_MACHINE`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     machine: Option<String>,
-    /// How many other clusters ran next to it.
+    /// How many other clusters ran on its engine, at its start or at its end.
     #[serde(
         rename = "neighbours",
         default,
@@ -134,7 +148,7 @@ pub struct Reason {
     pub check: CheckPath,
     #[serde(rename = "saw")]
     pub actual: String,
-    /// Only for an entry of `knownBad`. Ledgers up to joinder 0.6.0 lack it.
+    /// Only for an entry of `knownBad`: whether the task has failed with its symptom. Ledgers up to joinder 0.6.0 lack it.
     #[serde(default, rename = "shown", skip_serializing_if = "Option::is_none")]
     pub(super) has_bug_shown: Option<bool>,
 }
@@ -145,7 +159,9 @@ pub struct RoundTimes {
     pub case: u64,
     create: Option<u64>,
     pub init: Option<u64>,
+    /// All joins together. Steps in a `group` are added up, and waiting for a machine counts too.
     pub joins: Option<u64>,
+    /// Until all nodes are Ready.
     ready: Option<u64>,
     /// The longest time in which etcd acknowledged no write, whether it has ended or not.
     #[serde(default, skip_serializing_if = "Option::is_none")]
