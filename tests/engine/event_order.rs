@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use joinder_model::event::{Event, SpanKind};
+use joinder_model::event::{Event, Operation, SpanKind};
 
-use crate::support::{FinishedRun, Rig, standard_plan};
+use crate::support::{FinishedRun, Rig, plan, standard_plan};
 
 /// The JSON fields that say what an event is and what it is about, as JSON pointers.
 const DESCRIBING_FIELDS: [&str; 12] = [

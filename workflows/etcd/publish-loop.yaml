@@ -1,7 +1,7 @@
 # yaml-language-server: $schema=../../schema/workflow.v2.json
 version: 2
 summary: After 5000 entries a new member of an idle etcd never serves, and fills its log, until something is written
-# docs/findings/etcd-publish-loop.md, "After 5000 entries". Now and then the snapshot is cut early enough, and all is well.
+# docs/findings/etcd-publish-loop.md. Now and then the snapshot is cut early enough, and all is well.
 # an empty version is the default one
 vars: {etcd: "", entries: 6000}
 # what others write would come as entries behind the snapshot, and change what is seen

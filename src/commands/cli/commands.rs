@@ -138,7 +138,7 @@ pub(super) enum Command {
         /// Print the first failed case as a GitHub issue, in the format of Kubernetes' template
         #[arg(long, requires = "dir")]
         issue: bool,
-        /// Merge the results files (ledgers) of `joinder run --repeat`, and print Markdown tables of their failures and measurements
+        /// Merge the results files of `joinder run --repeat`, and print Markdown tables of their failures and measurements
         #[arg(long, visible_alias = "merge", value_name = "FILE", num_args = 1.., conflicts_with_all = ["dir", "issue"])]
         rounds: Vec<PathBuf>,
         /// What an inconclusive round of --rounds counts as [default: exit code 102]
@@ -147,7 +147,7 @@ pub(super) enum Command {
         /// Print the measurements of --rounds for scripts [default: Markdown]
         #[arg(long, short, conflicts_with = "dir")]
         output: Option<JsonOutput>,
-        /// List every verdict in the summary
+        /// List every check in the summary
         #[arg(long, short, conflicts_with_all = ["issue", "rounds"])]
         verbose: bool,
     },
