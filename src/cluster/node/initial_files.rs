@@ -76,11 +76,7 @@ pub(super) fn kubernetes_node_archive(
 
     add_pod_resolv_conf(&mut archive, pod_name_server)?;
     add_boot_scripts(&mut archive)?;
-    archive.add_file(
-        path::DEVICES_SLICE,
-        0o644,
-        include_bytes!("../../../images/node/kubepods-devices.slice"),
-    )?;
+    add_devices_slice(&mut archive)?;
     archive.add_file(
         path::ETCDCTL_WRAPPER,
         0o755,
@@ -140,6 +136,15 @@ fn add_boot_scripts(archive: &mut TarBuilder) -> io::Result<()> {
 
     archive.add_file(path::START_SCRIPT, 0o755, start)?;
     archive.add_file(path::PREPARE_SCRIPT, 0o755, prepare)
+}
+
+/// The order makes systemd load the slice without starting it. A fork keeps a drop-in, but gets the units of its saved node.
+fn add_devices_slice(archive: &mut TarBuilder) -> io::Result<()> {
+    let slice = include_bytes!("../../../images/node/kubepods-devices.slice");
+    let order = b"[Unit]\nAfter=kubepods-devices.slice\n";
+
+    archive.add_file(path::DEVICES_SLICE, 0o644, slice)?;
+    archive.add_file(path::DEVICES_SLICE_DROP_IN, 0o644, order)
 }
 
 /// Pods must not inherit Docker's name server 127.0.0.11: CoreDNS would forward to itself and stop with "Loop detected".

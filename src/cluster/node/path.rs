@@ -37,6 +37,8 @@ pub(crate) const POD_RANGE: &str = "/kind/pod-range";
 /// Writes that range into the Node object, at each start of the kubelet.
 pub(crate) const SET_POD_CIDR_SCRIPT: &str = "/kind/set-pod-cidr";
 pub(crate) const DEVICES_SLICE: &str = "/etc/systemd/system/kubepods-devices.slice";
+pub(crate) const DEVICES_SLICE_DROP_IN: &str =
+    "/etc/systemd/system/joinder-network.service.d/devices.conf";
 pub(crate) const POD_RESOLV_CONF: &str = "/kind/resolv.conf";
 pub(crate) const ETCDCTL_WRAPPER: &str = "/usr/local/sbin/etcdctl";
 pub const CNI_CONFIG: &str = "/etc/cni/net.d/10-pods.conflist";
