@@ -12,8 +12,10 @@ CLUSTER=joinder-bench
 replaced=()
 stand_in_images=()
 
+# Images that are derived from a node image, such as that for installers, have its label too.
 newest_node_image() {
-  engine '/images/json?filters=%7B%22label%22%3A%5B%22io.joinder.image%3Dnode%22%5D%7D' | jq -r 'sort_by(-.Created)[0].RepoTags[0] // empty'
+  engine '/images/json?filters=%7B%22label%22%3A%5B%22io.joinder.image%3Dnode%22%5D%7D' |
+    jq -r '[sort_by(-.Created)[].RepoTags[]? | select(startswith("joinder/node:"))][0] // empty'
 }
 
 # Clock ticks in which this machine's processors were not idle.
