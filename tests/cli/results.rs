@@ -405,3 +405,22 @@ fn rounds_with_shortened_upgrades_are_not_pooled_with_plain_ones() {
 
     assert_contains(&stdout_of(&output), "fast upgrades");
 }
+
+#[test]
+fn times_that_two_releases_of_joinder_have_measured_are_not_compared() {
+    let are_times_compared = |old_joinder: &str| {
+        let dir = qualification(&["v1.37.3", "v1.35.4"], |round| {
+            round["ms"] = json!({"case": 9, "init": 3, "joins": 5});
+            if round["kubernetes"] == "v1.35.4" {
+                round["joinder"] = json!(old_joinder);
+            }
+        });
+        let output = joinder_in(&dir, &format!("{QUALIFY} --merge rounds.jsonl"));
+
+        assert_exit_code(&output, 0);
+        !stdout_of(&output).contains("Times: not compared")
+    };
+
+    assert!(are_times_compared("0.3.0"));
+    assert!(!are_times_compared("0.2.0"));
+}

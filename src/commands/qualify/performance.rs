@@ -50,10 +50,14 @@ impl Performance {
         let Some(test) = comparison.tests().get(TIMED_TEST_INDEX) else {
             return Self::default();
         };
+        // Releases of joinder load the machine differently, for example by creating nodes during `kubeadm init`.
+        let last_round = comparison.rounds(test, Side::New).last();
+        let joinder = last_round.map(|round| &round.joinder_version);
         let rounds = Side::BOTH.map(|side| {
             let rounds = comparison.rounds(test, side);
             rounds
                 .filter(|round| round.outcome == RoundOutcome::Passed)
+                .filter(|round| Some(&round.joinder_version) == joinder)
                 .collect()
         });
 
@@ -97,7 +101,7 @@ impl Performance {
     pub(super) fn summary(&self) -> String {
         if self.times.is_empty() {
             return format!(
-                "- Times: not compared, which takes {MIN_TIMED_ROUNDS} rounds with each version\n"
+                "- Times: not compared, which takes {MIN_TIMED_ROUNDS} rounds with each version, by one release of joinder\n"
             );
         }
         let times: Vec<String> = self
