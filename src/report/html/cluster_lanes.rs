@@ -97,7 +97,7 @@ impl<'a> ClusterPainter<'a> {
             match fault.began {
                 Some(start) if fault.is_momentary => {
                     self.lanes
-                        .add_diamond(None, start, StatusClass::Fail.into(), &description);
+                        .add_diamond(None, start, css_class::FAULT_ACTIVE, &description);
                 }
                 Some(start) => {
                     let active = TimeRange::new(start, end);

@@ -384,7 +384,7 @@ mod tests {
         });
         assert_eq!(
             describe(&cluster)[1],
-            "The longest write gap was 3.0s, from 1.0s to 4.0s; cp-2 was added as a learner at 0.9s, etcd on cp-2 gave no response from 0.9s to 3.9s, \
+            "The longest write gap was 3.0s, from 1.0s to 4.0s; cp-2 was added as a learner at 0.9s; etcd on cp-2 gave no response from 0.9s to 3.9s; \
              there was no leader from 2.0s on."
         );
 

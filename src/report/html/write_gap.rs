@@ -95,7 +95,7 @@ impl IncidentSearch<'_> {
             .take(MAX_NAMED_INCIDENTS)
             .map(|incident| incident.text)
             .collect();
-        texts.join(", ")
+        texts.join("; ")
     }
 
     /// The additions, promotions and removals of etcd members during the write gap or shortly
