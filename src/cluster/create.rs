@@ -66,7 +66,10 @@ impl PartialCluster {
         let provisioner =
             Provisioner::new(options, &self.cluster.network, &self.cluster.pod_ranges);
         let all_but_first_node = &topology.nodes[1..];
-        let new_nodes = provisioner.create_nodes(all_but_first_node).await?;
+        let new_nodes = provisioner
+            .create_nodes(all_but_first_node)
+            .await
+            .inspect_err(|error| error.abort_if_environment_is_unusable(options.stop))?;
         cluster.nodes.extend(new_nodes);
 
         options

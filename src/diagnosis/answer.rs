@@ -3,6 +3,7 @@
 use super::diagnosis::{Basis, Diagnosis, Finding, ProvenCause, Undecided, UnfinishedCommand};
 use super::manual::{explain_command, list_prerequisites};
 use super::row::Row;
+use joinder_model::event::CheckId;
 
 /// An answer from text with one cause gives up evidence to fit into this many rows.
 const MAX_HEIGHT: usize = 15;
@@ -86,6 +87,7 @@ impl Diagnosis {
                 run_failure: Some(name),
                 ..
             } => {
+                let name = CheckId::parse(name).to_string();
                 vec![Row::new(
                     "failed",
                     [format!(

@@ -271,16 +271,15 @@ pub(super) enum Retry {
 }
 
 #[derive(Debug, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub(super) enum Reproduction {
+#[serde(deny_unknown_fields)]
+pub(super) struct Reproduction {
     /// The arguments of `joinder run`.
-    Run(String),
+    pub(super) run: String,
 }
 
 impl Reproduction {
     pub(super) fn command(&self) -> String {
-        let Self::Run(arguments) = self;
-        format!("joinder run {arguments}")
+        format!("joinder run {}", self.run)
     }
 }
 

@@ -40,7 +40,7 @@ impl Recorded {
         CATALOG
             .causes
             .iter()
-            .filter(|cause| matches!(cause.reproduce, Some(Reproduction::Run(_))))
+            .filter(|cause| cause.reproduce.is_some())
             .filter(|cause| !WITHOUT_RECORD.contains(&cause.id.as_str()))
             .map(|cause| Self::read(&cause.id))
             .collect()
@@ -133,7 +133,7 @@ fn the_files_refer_to_what_exists() {
             );
         }
 
-        if let Some(Reproduction::Run(arguments)) = &cause.reproduce {
+        if let Some(Reproduction { run: arguments }) = &cause.reproduce {
             let workflow = arguments.split(' ').next().unwrap();
             assert!(
                 Path::new(&format!("../../workflows/{workflow}.yaml")).exists(),
@@ -495,7 +495,7 @@ fn a_workflow_undoes_the_join_if_the_repair_says_so() {
         .iter()
         .filter(|cause| !WITHOUT_RECORD.contains(&cause.id.as_str()))
     {
-        if let Some(Reproduction::Run(workflow)) = &cause.reproduce {
+        if let Some(Reproduction { run: workflow }) = &cause.reproduce {
             let text = std::fs::read_to_string(format!("../../workflows/{workflow}.yaml")).unwrap();
             let resets = text.contains(" repair: {") || text.contains(" reset: {");
 

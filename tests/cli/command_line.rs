@@ -533,6 +533,13 @@ fn what_could_command_a_terminal_is_made_visible() {
 }
 
 #[test]
+fn a_dry_run_says_that_retain_keeps_the_cluster() {
+    let output = joinder(&["run", "--dry-run", "join/first", "--retain"]);
+
+    assert_contains(&stdout_of(&output), "--retain keeps the cluster");
+}
+
+#[test]
 fn the_plan_of_a_dry_run_is_shown() {
     let output = joinder(&["run", "--dry-run", "workflows/join/five-parallel.yaml"]);
     insta::assert_snapshot!("dry_run", stdout_of(&output));

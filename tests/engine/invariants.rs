@@ -130,7 +130,7 @@ async fn other_data_on_one_voter_is_found_at_the_end_of_a_task() {
 
     let run = rig.run(&standard_plan("one", "serial")).await;
 
-    run.assert_first_failure("data-equal");
+    run.assert_first_failure("I10 data-equal");
 }
 
 #[tokio::test(start_paused = true)]

@@ -364,7 +364,7 @@ pub(super) struct ClusterArgs {
     /// Shorten the waits around joins and upgrades; leaves RSA keys, graceful shutdowns and the kubelet's own retries untested
     #[arg(long)]
     pub(super) fast: bool,
-    /// Keep the cluster, even after a failure
+    /// Keep the cluster until `joinder delete cluster`, even after a failure
     #[arg(long)]
     pub(super) retain: bool,
 }

@@ -64,10 +64,10 @@ const GROUPS: [(&str, &[&str]); 5] = [
     ),
 ];
 
-/// `-h` shows a command's flags without a heading, and then these, in this order.
-const COMMON_FLAGS: [&str; 17] = [
-    "kubernetes",
+/// `-h` shows these in this order, and a command's flags without a heading after the first of them.
+const COMMON_FLAGS: [&str; 19] = [
     "against",
+    "kubernetes",
     "image",
     "kubeadm",
     "config",
@@ -82,10 +82,10 @@ const COMMON_FLAGS: [&str; 17] = [
     "jobs",
     "name",
     "dry-run",
+    "list",
     "verbose",
+    "help",
 ];
-/// clap numbers the flags of a command from 0, and gives those that are added later 999.
-const FIRST_COMMON_POSITION: usize = 500;
 
 /// A command with more flags than this gets groups.
 const MAX_UNGROUPED_FLAGS: usize = 20;
@@ -141,11 +141,9 @@ fn hide_unless_common(arg: Arg) -> Arg {
         .iter()
         .position(|name| arg.get_long() == Some(name));
     match position {
-        Some(index) => arg
-            .help_heading(None)
-            .display_order(FIRST_COMMON_POSITION + index),
+        Some(index) => arg.help_heading(None).display_order(index * 2),
         None if arg.get_help_heading().is_some() => arg.hide_short_help(true),
-        None => arg,
+        None => arg.display_order(1),
     }
 }
 

@@ -26,7 +26,7 @@ kubeadm installs. If you call it again, it continues where it stopped. docs/guid
 --image, --kubeadm, --kubelet and --etcd name the build in question. The other options for clusters apply to both sides.
 
 Exit codes: 0 no new problem, 100 a new problem, damage, or a change that is not accepted, 102 the budget has ended first, a test is inconclusive, a failure \
-is unexplained in both versions or not compared yet, a ledger is damaged, the comparison of kubeadm is missing or incomplete, or with --merge a part is missing.
+is unexplained in both versions or not compared yet, a results file is damaged, the comparison of kubeadm is missing or incomplete, or with --merge a shard is missing.
 
 Examples:
   joinder qualify v1.37 --against v1.36

@@ -22,8 +22,8 @@ use super::{
 };
 use crate::pods::{JobRequest, Outbox, PodJob, RunIdentity};
 use crate::runner::{
-    ClusterOptions, ConnectedEngine, EndedRun, ExtraJob, FailedCases, FolderLayout, LATEST_LINK,
-    LoadError, Recording, RoundOptions, Run, RunError, RunFolder, RunOptions, RunSpec, RunSummary,
+    ConnectedEngine, EndedRun, ExtraJob, FailedCases, FolderLayout, LATEST_LINK, LoadError,
+    Recording, RoundOptions, Run, RunError, RunFolder, RunOptions, RunSpec, RunSummary,
     ScheduledCase, SeededCase, check_replaced_programs, is_kinder_workflow, load_workflows,
     renumber, schedule_rounds,
 };
@@ -125,7 +125,7 @@ pub(super) async fn run(given: &RunArgs, style: OutputStyle) -> CommandResult {
                 stdout::print_json(&request.to_manifest()?)
             }
             Some(request) => stdout::print_yaml(&request.to_manifest()?),
-            None => print_dry_run(&plans, &options.cluster, style, args.output),
+            None => print_dry_run(&plans, &options, style, args.output),
         };
     }
     if args.pause_on_failure {
@@ -456,15 +456,16 @@ fn explain_empty_selection(args: &RunArgs, placement: &Placement) -> String {
     }
 }
 
-/// Prints the plans for `--dry-run`. Fails if a real run would refuse the programs that `cluster_options` put into the nodes.
+/// Prints the plans for `--dry-run`. Fails if a real run would refuse the programs that `options` put into the nodes.
 ///
 /// A workflow in kinder's language is printed as kinder does it if the output has kinder's style. All else has joinder's format.
 fn print_dry_run(
     plans: &[&Plan],
-    cluster_options: &ClusterOptions,
+    options: &RunOptions,
     style: OutputStyle,
     format: Option<OutputFormat>,
 ) -> CommandResult {
+    let cluster_options = &options.cluster;
     for plan in plans.iter().filter(|plan| !is_kinder_workflow(plan)) {
         check_replaced_programs(plan, cluster_options)?;
     }
@@ -481,6 +482,9 @@ fn print_dry_run(
             text += &workflow_output::describe_plan_as_kinder(plan);
         } else {
             text += &make_printable(&dry_run::describe_plan(plan, cluster_options));
+            if options.retain && plan.creates_nodes() {
+                text += "  --retain keeps the cluster, and skips any task `delete`\n";
+            }
         }
     }
     stdout::print_text(&text)

@@ -21,7 +21,9 @@ use crate::mirror_pod_wait::{MIRROR_POD_REASON, describe_mirror_pod_waits};
 use crate::node_times::NodeTimes;
 use crate::overload::describe_overload;
 use crate::repro::{REPRO_FILE, has_repro};
-use crate::tolerated_failure::{ToleratedFailure, has_failed_as_expected, has_tolerated_failure};
+use crate::tolerated_failure::{
+    ToleratedFailure, has_failed_as_expected, has_hit_known_bug, has_tolerated_failure,
+};
 use crate::watch_summary::{describe_etcd_memory, describe_watch, is_watch_incomplete};
 use joinder_diagnosis::Row;
 use joinder_model::event::{CheckId, Outcome, Verdict};
@@ -347,7 +349,7 @@ impl Summary<'_> {
                 (CheckId::KnownBad { .. }, Verdict::Fail) => Tone::Bad,
                 _ => continue,
             };
-            self.add_shortened(tone, "known bug", &judgement.actual);
+            self.add_shortened(tone, "bug", &judgement.actual);
         }
     }
 
@@ -643,6 +645,7 @@ fn describe_inapplicable_invariants(case: &Case) -> Vec<String> {
 struct TaskCounts {
     passed: usize,
     failed: usize,
+    known: usize,
     expected: usize,
     ignored: usize,
     skipped: usize,
@@ -654,6 +657,10 @@ impl TaskCounts {
     fn add(&mut self, task: &TaskRecord) {
         if task.failed() {
             self.failed += 1;
+            return;
+        }
+        if has_hit_known_bug(task) {
+            self.known += 1;
             return;
         }
         if has_failed_as_expected(task) {
@@ -688,6 +695,7 @@ fn describe_task_counts(run: &RunState) -> String {
     join_counts(&[
         (counts.passed, "passed"),
         (counts.failed, "failed"),
+        (counts.known, "with a known bug"),
         (counts.expected, "failed as expected"),
         (counts.ignored, "failed but ignored"),
         (counts.skipped, "skipped"),

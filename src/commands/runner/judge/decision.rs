@@ -177,7 +177,7 @@ fn name_failure(check: FailedCheck<'_>, plan: &Plan) -> Option<String> {
     match check {
         FailedCheck::Task(task) => task.is_top_level(plan).then(|| task.planned.name.clone()),
         FailedCheck::Fault(task) => Some(task.name.clone()),
-        FailedCheck::Cluster(finding) => Some(finding.verdict.judgement.name.to_string()),
+        FailedCheck::Cluster(finding) => Some(finding.verdict.judgement.name.stored_name()),
     }
 }
 

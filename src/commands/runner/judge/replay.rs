@@ -250,7 +250,7 @@ impl ReplayedCase {
         }
 
         let cause = match &replayed.first_failure {
-            Some(failure) => format!(", because of {failure:?}"),
+            Some(failure) => format!(", because of \"{}\"", CheckId::parse(failure)),
             None => String::new(),
         };
         let name = &self.name;

@@ -104,7 +104,7 @@ fn a_folder_and_another_kind_of_file_get_advice() {
     let rounds = read_ledgers(&[path]).expect("read");
     assert!(rounds.is_incomplete, "{rounds:?}");
     let warning = only_warning(&rounds.warnings);
-    assert!(warning.contains("is not a ledger"), "{warning}");
+    assert!(warning.contains("is not a results file"), "{warning}");
 }
 
 #[test]

@@ -189,7 +189,7 @@ fn a_split_is_known_only_if_the_bug_names_it() {
 
     for (damage, failure) in [
         ("second-cluster", None),
-        ("lost-member", Some("one-cluster")),
+        ("lost-member", Some("I1 one-cluster")),
     ] {
         let fails = json!({"step": "check", "damage": [damage]});
         let mut edited = record.clone();
