@@ -590,7 +590,7 @@ impl Summary<'_> {
         let checks = describe_check_counts(&self.run.finished_cases);
         let checks = surround_nonempty("checks ", &checks, "; ");
         let duration = human_duration(run_end.duration);
-        let exit = self.describe_exit(run_end.exit_code, is_record_incomplete);
+        let exit = describe_exit(run_end.exit_code, is_record_incomplete);
 
         let tone = if run_end.exit_code == 0 {
             Tone::Good
@@ -603,17 +603,17 @@ impl Summary<'_> {
             &format!("{tasks}{checks}{duration}, {exit}"),
         );
     }
+}
 
-    /// Names the `exit_code` that results from the cases, and explains it where it may surprise.
-    /// `is_record_incomplete` says that the run's files could not all be written.
-    fn describe_exit(&self, exit_code: u8, is_record_incomplete: bool) -> String {
-        match exit_code {
-            // The cases have passed, but that cannot be verified, so joinder will exit with an error instead.
-            0 if is_record_incomplete => "not counted as passed: its record is incomplete".into(),
-            EXIT_SIGINT => format!("stopped by SIGINT, exit code {exit_code}"),
-            EXIT_SIGTERM => format!("stopped by SIGTERM, exit code {exit_code}"),
-            _ => format!("exit code {exit_code}"),
-        }
+/// Names the `exit_code` that results from the cases, and explains it where it may surprise.
+/// `is_record_incomplete` says that the run's files could not all be written.
+fn describe_exit(exit_code: u8, is_record_incomplete: bool) -> String {
+    match exit_code {
+        // The cases have passed, but that cannot be verified, so joinder will exit with an error instead.
+        0 if is_record_incomplete => "not counted as passed: its record is incomplete".into(),
+        EXIT_SIGINT => format!("stopped by SIGINT, exit code {exit_code}"),
+        EXIT_SIGTERM => format!("stopped by SIGTERM, exit code {exit_code}"),
+        _ => format!("exit code {exit_code}"),
     }
 }
 
