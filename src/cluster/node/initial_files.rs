@@ -138,13 +138,13 @@ fn add_boot_scripts(archive: &mut TarBuilder) -> io::Result<()> {
     archive.add_file(path::PREPARE_SCRIPT, 0o755, prepare)
 }
 
-/// The order makes systemd load the slice without starting it. A fork keeps a drop-in, but gets the units of its saved node.
+/// `After=` makes systemd load the slice without starting it. That line is in a drop-in, because a fork gets the unit files of its saved node.
 fn add_devices_slice(archive: &mut TarBuilder) -> io::Result<()> {
     let slice = include_bytes!("../../../images/node/kubepods-devices.slice");
-    let order = b"[Unit]\nAfter=kubepods-devices.slice\n";
+    let drop_in = b"[Unit]\nAfter=kubepods-devices.slice\n";
 
     archive.add_file(path::DEVICES_SLICE, 0o644, slice)?;
-    archive.add_file(path::DEVICES_SLICE_DROP_IN, 0o644, order)
+    archive.add_file(path::DEVICES_SLICE_DROP_IN, 0o644, drop_in)
 }
 
 /// Pods must not inherit Docker's name server 127.0.0.11: CoreDNS would forward to itself and stop with "Loop detected".

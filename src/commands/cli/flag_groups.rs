@@ -64,9 +64,8 @@ const GROUPS: [(&str, &[&str]); 5] = [
     ),
 ];
 
-/// `-h` shows these in this order, and a command's flags without a heading after the first of them.
-const COMMON_FLAGS: [&str; 19] = [
-    "against",
+/// `-h` shows these in this order, after the command's flags that have no heading.
+const COMMON_FLAGS: [&str; 18] = [
     "kubernetes",
     "image",
     "kubeadm",
@@ -86,6 +85,9 @@ const COMMON_FLAGS: [&str; 19] = [
     "verbose",
     "help",
 ];
+
+/// `qualify` needs it, so `-h` shows it first.
+const FIRST_FLAG: &str = "against";
 
 /// A command with more flags than this gets groups.
 const MAX_UNGROUPED_FLAGS: usize = 20;
@@ -137,14 +139,21 @@ fn set_heading(arg: Arg) -> Arg {
 }
 
 fn hide_unless_common(arg: Arg) -> Arg {
-    let position = COMMON_FLAGS
-        .iter()
-        .position(|name| arg.get_long() == Some(name));
-    match position {
-        Some(index) => arg.help_heading(None).display_order(index * 2),
-        None if arg.get_help_heading().is_some() => arg.hide_short_help(true),
-        None => arg.display_order(1),
+    match position_in_short_help(&arg) {
+        Some(position) => arg.help_heading(None).display_order(position),
+        None => arg.hide_short_help(true),
     }
+}
+
+fn position_in_short_help(arg: &Arg) -> Option<usize> {
+    let name = arg.get_long().unwrap_or_default();
+    if name == FIRST_FLAG {
+        return Some(0);
+    }
+    if let Some(index) = COMMON_FLAGS.iter().position(|common| *common == name) {
+        return Some(2 + index);
+    }
+    arg.get_help_heading().is_none().then_some(1)
 }
 
 fn keep_only_examples(command: Command) -> Command {

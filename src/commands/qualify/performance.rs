@@ -52,12 +52,12 @@ impl Performance {
         };
         // Releases of joinder load the machine differently, for example by creating nodes during `kubeadm init`.
         let last_round = comparison.rounds(test, Side::New).last();
-        let joinder = last_round.map(|round| &round.joinder_version);
+        let newest_joinder = last_round.map(|round| &round.joinder_version);
         let rounds = Side::BOTH.map(|side| {
             let rounds = comparison.rounds(test, side);
             rounds
                 .filter(|round| round.outcome == RoundOutcome::Passed)
-                .filter(|round| Some(&round.joinder_version) == joinder)
+                .filter(|round| Some(&round.joinder_version) == newest_joinder)
                 .collect()
         });
 

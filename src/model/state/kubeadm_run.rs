@@ -96,6 +96,11 @@ impl KubeadmRun {
         self.exit_code == Some(0)
     }
 
+    /// Whether neither an exit code nor an error was recorded, as when it was stopped or the node's agent was lost.
+    pub fn lacks_result(&self) -> bool {
+        self.exit_code.is_none() && self.error.is_none()
+    }
+
     /// The phase that its error names, or else the last one that it announced.
     pub fn phase(&self) -> Option<&str> {
         let failed = self.error.as_deref().and_then(kubeadm::failed_phase);

@@ -431,8 +431,7 @@ impl<'a> ClusterPainter<'a> {
     /// Marks the end of each kubeadm command that has not succeeded.
     fn draw_kubeadm_failures(&mut self, node: &NodeState) {
         let runs = node.kubeadm_runs.iter();
-        let (failed, stopped): (Vec<_>, Vec<_>) =
-            runs.partition(|run| run.exit_code.is_some() || run.error.is_some());
+        let (stopped, failed): (Vec<_>, Vec<_>) = runs.partition(|run| run.lacks_result());
 
         self.lanes
             .start_lane("kubeadm failed", LabelStyle::Indented);

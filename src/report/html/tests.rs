@@ -128,17 +128,21 @@ fn write_call(began: Stamp, outcome: CallOutcome) -> ClientCall {
 
 fn publish_fault(fixture: &mut RunFixture) {
     fixture.publish(fault_event(FaultStatus::Armed));
-    fixture.publish(fault_event(FaultStatus::Triggered {
-        trigger: "a call".into(),
-        began: fixture.now(),
-        old_intent: OldFaultIntent::default(),
-        in_management_cluster: false,
-        is_momentary: false,
-    }));
+    fixture.publish(fault_event(triggered(fixture.now(), false)));
     fixture.publish(fault_event(FaultStatus::Confirmed {
         proof: "12 packets dropped".into(),
     }));
     fixture.publish(fault_event(FaultStatus::Healed));
+}
+
+fn triggered(began: Stamp, is_momentary: bool) -> FaultStatus {
+    FaultStatus::Triggered {
+        trigger: "a call".into(),
+        began,
+        old_intent: OldFaultIntent::default(),
+        in_management_cluster: false,
+        is_momentary,
+    }
 }
 
 fn fault_event(status: FaultStatus) -> Event {
@@ -295,21 +299,17 @@ fn a_page_is_well_formed_and_holds_every_verdict() {
 
 #[test]
 fn a_fault_that_leaves_nothing_to_undo_is_a_mark_and_not_a_bar() {
-    let has_bar = |is_momentary| {
+    for (is_momentary, drawn, not_drawn) in [
+        (true, "diamond f-done", "bar f-done"),
+        (false, "bar f-done", "diamond f-done"),
+    ] {
         let mut fixture = RunFixture::joining();
         fixture.publish(fault_event(FaultStatus::Armed));
-        fixture.publish(fault_event(FaultStatus::Triggered {
-            trigger: "a call".into(),
-            began: fixture.now(),
-            old_intent: OldFaultIntent::default(),
-            in_management_cluster: false,
-            is_momentary,
-        }));
-        page_of(&fixture).contains("bar f-done")
-    };
+        fixture.publish(fault_event(triggered(fixture.now(), is_momentary)));
 
-    assert!(has_bar(false));
-    assert!(!has_bar(true));
+        let page = page_of(&fixture);
+        assert!(page.contains(drawn) && !page.contains(not_drawn), "{drawn}");
+    }
 }
 
 #[test]

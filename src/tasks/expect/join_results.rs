@@ -59,11 +59,6 @@ pub(super) fn is_control_plane(state: &ClusterState, node: &str) -> bool {
     state.nodes.get(node).is_some_and(|node| node.has_member)
 }
 
-/// Whether neither the exit code nor an error was recorded, as when the node's agent was lost.
-pub(super) fn is_result_unrecorded(run: &KubeadmRun) -> bool {
-    run.exit_code.is_none() && run.error.is_none()
-}
-
 /// Whether the durations of all spans (timed sections) are known for each join that ended during
 /// the task.
 pub(super) fn are_all_join_spans_known(context: &JudgeContext<'_>) -> bool {

@@ -11,7 +11,7 @@ use serde::de::{self, Deserializer, MapAccess, Visitor};
 
 use super::join_results::{
     NO_JOIN_ENDED, Residues, end_event_numbers, ended_joins, first_failed, has_failed_join,
-    is_result_unrecorded, judge_residue,
+    judge_residue,
 };
 use super::{
     CheckContext, Conclusion, Expectation, FailedPart, Failure, GatherContext, JudgeContext,
@@ -211,7 +211,7 @@ fn judge_expected_success(runs: &[&KubeadmRun]) -> Conclusion {
     };
 
     let error = failed_run.failure().unwrap_or_default();
-    if is_result_unrecorded(failed_run) {
+    if failed_run.lacks_result() {
         Conclusion::inconclusive(error)
     } else {
         Conclusion::fail(error)
@@ -251,7 +251,7 @@ fn judge_expected_error(runs: &[&KubeadmRun], expected_text: &str) -> Conclusion
 
     let error = failed_run.failure().unwrap_or_default();
     // If the node's agent was lost, the command counts as failed, but its real result is unknown.
-    if is_result_unrecorded(failed_run) {
+    if failed_run.lacks_result() {
         return Conclusion::inconclusive(error);
     }
     Conclusion::pass_if(error.contains(expected_text), error)

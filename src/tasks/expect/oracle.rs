@@ -8,8 +8,8 @@ use thiserror::Error;
 
 use super::duration_verdict::Machine;
 use super::join_results::{
-    JoinsByNode, NO_JOIN_ENDED, end_event_numbers, ended_joins, first_failed, is_result_unrecorded,
-    judge_residue, nodes_with_failed_join,
+    JoinsByNode, NO_JOIN_ENDED, end_event_numbers, ended_joins, first_failed, judge_residue,
+    nodes_with_failed_join,
 };
 use super::{CheckContext, Conclusion, JudgeContext, StepKind};
 use crate::fault::{Fault, TriggerCause};
@@ -443,7 +443,7 @@ fn judge_join(prediction: &Prediction, runs: &[&KubeadmRun], machine: Machine) -
         let predicted_range = DurationRange::new(prediction.took.min, prediction.took.max);
         return judge_duration_of_outcome("joined", total_duration, predicted_range, machine);
     };
-    if is_result_unrecorded(failed_run) {
+    if failed_run.lacks_result() {
         return Conclusion::inconclusive("its result was not recorded");
     }
 
