@@ -77,6 +77,12 @@ fn combined_output(output: &Output) -> String {
     )
 }
 
+/// The same, with each row of the summary on one line.
+fn unwrapped_output(output: &Output) -> String {
+    let continuation = format!("\n{}", " ".repeat("INCONCLUSIVE ".len()));
+    combined_output(output).replace(&continuation, " ")
+}
+
 /// Standard output, without the whitespace around it.
 fn trimmed_stdout(output: &Output) -> String {
     String::from_utf8_lossy(&output.stdout).trim().to_owned()

@@ -5,7 +5,9 @@ use std::path::Path;
 use std::process::Output;
 
 use crate::assertions::assert_contains;
-use crate::{assert_exit_code, capacity, combined_output, leftovers, run_workflow};
+use crate::{
+    assert_exit_code, capacity, combined_output, leftovers, run_workflow, unwrapped_output,
+};
 
 const NAME: &str = "real-steps";
 
@@ -119,7 +121,7 @@ fn create_tree_to_copy(tree: &Path) {
 
 /// Asserts that a run passed, or was inconclusive only because the machine was busy, as it may be after twenty steps on one disk.
 fn assert_passed_unless_machine_was_busy(output: &Output) {
-    let printed = combined_output(output);
+    let printed = unwrapped_output(output);
 
     let mut expected_exit_code = 0;
     for line in printed

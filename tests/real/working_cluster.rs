@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use crate::assertions::assert_contains;
-use crate::{assert_exit_code, capacity, combined_output, run_workflow};
+use crate::{assert_exit_code, capacity, run_workflow, unwrapped_output};
 
 #[test]
 #[ignore = "needs an engine and joinder's images"]
@@ -15,7 +15,7 @@ fn a_lost_quorum_fails_the_run_and_shows_as_a_gap_without_an_end() {
     let output = run_workflow(workflow, "real-dead", artifacts.path(), &["--fast"]);
 
     // If joinder has measured a busy machine, it says so, and a cluster that does not respond is inconclusive.
-    let text = combined_output(&output);
+    let text = unwrapped_output(&output);
     let was_busy = text
         .lines()
         .any(|line| line.contains("etcd has no quorum") && line.contains("; but "));

@@ -106,6 +106,24 @@ impl Summary<'_> {
         self.lines.push(labelled_line(tone, label, text));
     }
 
+    fn add_wrapped(&mut self, tone: Tone, label: &str, text: &str) {
+        let lines = text.lines();
+        let lines: Vec<String> = lines
+            .flat_map(|line| wrap_words(line, MAX_TEXT_WIDTH))
+            .collect();
+        self.add_line(tone, label, &lines.join("\n"));
+    }
+
+    /// An inconclusive check is wrapped, because it gets no failure summary that would explain it.
+    fn add_verdict(&mut self, verdict: Verdict, text: &str) {
+        let (tone, label) = (Tone::for_verdict(verdict), verdict_label(verdict));
+        if verdict == Verdict::Inconclusive {
+            self.add_wrapped(tone, label, text);
+        } else {
+            self.add_line(tone, label, text);
+        }
+    }
+
     fn end_paragraph(&mut self) {
         if self.lines.last().is_some_and(|line| !line.text.is_empty()) {
             self.lines.push(StyledLine::plain(""));
@@ -212,8 +230,7 @@ impl Summary<'_> {
         }
 
         for text in texts {
-            let lines = wrap_words(&text, MAX_TEXT_WIDTH);
-            self.add_line(Tone::Plain, "adapted", &lines.join("\n"));
+            self.add_wrapped(Tone::Plain, "adapted", &text);
         }
     }
 
@@ -402,11 +419,10 @@ impl Summary<'_> {
             // The full text repeats the failure above it.
             let text = match &check.judgement.name {
                 _ if self.is_verbose => format!("{task_name} / {}", describe_check(check)),
-                CheckId::KnownBad { issue } => {
-                    format!(
-                        "{task_name}: this version is known to have this bug (upstream: {issue})"
-                    )
-                }
+                CheckId::KnownBad { issue } => format!(
+                    "{task_name}: this version is known to have this bug (upstream: {issue}):\n{}",
+                    check.judgement.expected
+                ),
                 name => format!("{task_name} / {name}"),
             };
             self.add_line(Tone::Warning, verdict_label(verdict), &text);
@@ -479,7 +495,7 @@ impl Summary<'_> {
     fn add_expectation(&mut self, task: &TaskRecord, expectation: &ExplainedVerdict) {
         let verdict = expectation.judgement.verdict;
         let text = format!("{} / {}", task.plan.name, describe_check(expectation));
-        self.add_line(Tone::for_verdict(verdict), verdict_label(verdict), &text);
+        self.add_verdict(verdict, &text);
 
         if is_problem(verdict) {
             self.add_evidence(expectation);
@@ -503,7 +519,7 @@ impl Summary<'_> {
                     check.judgement.name, check.judgement.actual
                 ),
             };
-            self.add_line(Tone::for_verdict(verdict), verdict_label(verdict), &text);
+            self.add_verdict(verdict, &text);
             self.add_evidence(check);
         }
     }
@@ -754,7 +770,8 @@ mod tests {
 
     use super::*;
     use joinder_model::event::{
-        CallKind, CallOutcome, ClientCall, ConfigAdaptation, INVARIANTS_TASK, INVARIANTS_TASK_INDEX,
+        CallKind, CallOutcome, ClientCall, ConfigAdaptation, INVARIANTS_TASK,
+        INVARIANTS_TASK_INDEX, Judgement,
     };
     use joinder_model::record::FinishError;
     use joinder_model::state::fixture::{RunFixture, final_state, fixture_time, make_judgement};
@@ -880,6 +897,35 @@ mod tests {
             excused,
             ["excused      no-etcd-crash: as intended, it died"]
         );
+    }
+
+    fn summary_with_verdict(judgement: Judgement) -> String {
+        let mut run = RunFixture::joining();
+        run.publish_judgement(1, "join", judgement);
+        run.finish_case(1, None);
+        summary_of(&run.finish(0))
+    }
+
+    #[test]
+    fn a_known_bug_is_shown_with_the_error_that_identifies_it() {
+        let mut judgement = make_judgement("known bad: etcd#1", Verdict::KnownFailure, "", &[]);
+        judgement.expected = r#"task "join" fails with "too many learners""#.into();
+
+        let summary = summary_with_verdict(judgement);
+
+        assert!(summary.contains("too many learners"), "{summary}");
+    }
+
+    #[test]
+    fn a_long_reason_for_an_inconclusive_check_is_wrapped_and_complete() {
+        let reason = "no voter answered: ".repeat(20) + "connection refused";
+        let judgement = make_judgement("members", Verdict::Inconclusive, &reason, &[]);
+
+        let summary = summary_with_verdict(judgement);
+
+        let mut lines = summary.lines().filter(|line| line.contains("answered"));
+        assert!(lines.all(|line| line.len() <= 120), "{summary}");
+        assert_eq!(summary.matches("answered").count(), 20, "{summary}");
     }
 
     #[test]
