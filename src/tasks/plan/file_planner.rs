@@ -483,19 +483,22 @@ impl MatrixPlanner<'_> {
     /// Templates are evaluated before the test cluster exists, so theirs is not the `KUBECONFIG` that commands get.
     fn check_callers_kubeconfig_is_unused(&self, plan: &Plan) -> Option<Problem> {
         const NAME: &str = "KUBECONFIG";
-        let is_defined = self.workflow.env.contains_key(NAME);
-        let tasks = self.workflow.root.get("tasks").into_iter();
-        let is_used = tasks
-            .flat_map(YamlNode::texts)
-            .any(|text| expand::reads_env(text, NAME));
+        if self.workflow.env.contains_key(NAME) || !plan.creates_nodes() {
+            return None;
+        }
+        let mut texts = self
+            .workflow
+            .root
+            .get("tasks")?
+            .texts_with_positions()
+            .into_iter();
+        let (_, position) = texts.find(|(text, _)| expand::reads_env(text, NAME))?;
 
-        (is_used && !is_defined && plan.creates_nodes()).then(|| {
-            Problem::without_position("`.env.KUBECONFIG` is your own kubeconfig, not that of the test cluster")
-                .with_help(
-                    "leave it out, because commands get the test cluster's `KUBECONFIG`; for your own, define \
-                     `env: {OWN_KUBECONFIG: \"{{ .env.KUBECONFIG }}\"}`",
-                )
-        })
+        let message = "`.env.KUBECONFIG` is your own kubeconfig, not that of the test cluster";
+        Some(Problem::at(position, message).with_help(
+            "leave it out, because commands get the test cluster's `KUBECONFIG`; for your own, define \
+             `env: {OWN_KUBECONFIG: \"{{ .env.KUBECONFIG }}\"}`",
+        ))
     }
 
     /// A version from the command line or the matrix would be reported as tested.

@@ -126,7 +126,13 @@
 
 - files: [callers-kubeconfig.yaml]
   answer: Refused, because kubectl would reach the cluster of the user.
-  has: 'is your own kubeconfig'
+  has: '(?s)is your own kubeconfig.*--> FILE:4:'
+  exitCode: 3
+
+- files: [callers-kubeconfig-unset.yaml]
+  answer: Whether or not the variable is set, setting it is no remedy.
+  has: "commands get the test cluster's"
+  lacks: 'set it,'
   exitCode: 3
 
 - files: [fixed-image.yaml]

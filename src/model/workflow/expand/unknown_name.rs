@@ -139,6 +139,9 @@ fn advise_on_unknown_name(namespace: Namespace, name: &str, values: &TemplateVal
         Namespace::Env if name == "ARTIFACTS" => "only `cmd`, `args` and `dir` can use it: \
              the directory for artifacts is chosen when the run begins"
             .into(),
+        Namespace::Env if name == "KUBECONFIG" => "leave it out, because commands get the test \
+             cluster's `KUBECONFIG`; for another cluster, give it a value under `env:`"
+            .into(),
         Namespace::Env => "set it, or give it a value under `env:`".into(),
     }
 }

@@ -170,12 +170,17 @@ impl YamlNode {
 
     /// The texts of all scalars in this value, at any depth.
     pub fn texts(&self) -> Vec<&str> {
+        let texts = self.texts_with_positions().into_iter();
+        texts.map(|(text, _)| text).collect()
+    }
+
+    pub fn texts_with_positions(&self) -> Vec<(&str, Position)> {
         match &self.value {
-            YamlValue::Scalar(scalar) => vec![&scalar.text],
-            YamlValue::List(items) => items.iter().flat_map(Self::texts).collect(),
+            YamlValue::Scalar(scalar) => vec![(&scalar.text, self.position)],
+            YamlValue::List(items) => items.iter().flat_map(Self::texts_with_positions).collect(),
             YamlValue::Map(entries) => entries
                 .iter()
-                .flat_map(|entry| entry.node.texts())
+                .flat_map(|entry| entry.node.texts_with_positions())
                 .collect(),
         }
     }
