@@ -8,6 +8,7 @@ use super::kept_cluster::plan_cluster_without_workflow;
 use super::{CommandResult, Exit, Failure, stderr, stdout};
 use crate::runner::{ClusterOptions, WorkflowFile, base_plan_options, load_workflows};
 use joinder_cluster::config_file::{ConfigReport, Format};
+use joinder_model::event::MissingFile;
 use joinder_model::text::make_printable;
 use joinder_model::text::style::count_of;
 use joinder_model::workflow::{ClusterSpec, Endpoint};
@@ -124,9 +125,12 @@ fn lint_config_file(path: &Path) -> CommandResult {
     } else {
         ("join/untimed", "")
     };
-    let file = quoted(&path.display().to_string());
+    let mut flags = vec![format!("--config {}", quoted(&path.display().to_string()))];
+    let missing_files = plan.config.iter().flat_map(|report| &report.missing_files);
+    flags.extend(missing_files.map(MissingFile::volume_flag));
+    let flags = flags.join(" ");
     stdout::print_text(&format!(
-        "{}: {format}, which joinder can use{limit}:\n  joinder run {example} --config {file}\n  joinder create cluster --config {file}\n",
+        "{}: {format}, which joinder can use{limit}:\n  joinder run {example} {flags}\n  joinder create cluster {flags}\n",
         path.display()
     ))
 }

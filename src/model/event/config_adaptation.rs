@@ -27,9 +27,14 @@ impl MissingFile {
     pub fn describe(&self) -> String {
         let path = &self.path;
         let settings = self.settings.join(" and ");
-        let volume = quoted(&format!("FROM:{path}"));
+        let flag = self.volume_flag();
         format!(
-            "the nodes lack {path}, so the test cluster goes without {settings}; supply it with `--volume {volume}`, or with `cluster.nodes` in a workflow"
+            "the nodes lack {path}, so the test cluster goes without {settings}; supply it with `{flag}`, or with `cluster.nodes` in a workflow"
         )
+    }
+
+    /// The flag that supplies the file, once the user has replaced `FROM`.
+    pub fn volume_flag(&self) -> String {
+        format!("--volume {}", quoted(&format!("FROM:{}", self.path)))
     }
 }

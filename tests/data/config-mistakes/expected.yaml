@@ -59,6 +59,12 @@
   has: '(?s)will refuse this configuration.*is not a subnet'
   exitCode: 100
 
+- files: [path-with-space.yaml]
+  command: lint
+  answer: The suggested commands supply the file that the nodes lack.
+  has: '(?s)joinder run \S+ --config FILE --volume ''FROM:/srv/my audit/.*create cluster --config FILE --volume'
+  exitCode: 0
+
 - files: [no-endpoint.yaml]
   command: lint
   answer: It suggests a workflow with one control-plane node.
