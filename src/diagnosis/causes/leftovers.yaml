@@ -12,7 +12,7 @@ signs:
 - kubeadm: ["error uploading crisocket: Unauthorized"]
   says: The kubelet uses credentials that the cluster refuses, which an earlier init or join has left
 repair:
-- if the node works, leave it as it is. If an earlier attempt has failed on it, find that cause first
+- if the node works, leave it as it is. If an earlier attempt has failed on it, correct the cause of that failure, and then clean up the node
 removes: old-kubeadm-files
 then: clean-up
 reproduce: {run: mistakes/leftovers}
