@@ -228,4 +228,21 @@ mod tests {
         assert_eq!(gist(first), gist(second));
         assert_ne!(gist(first), gist(&first.replace("remove", "promote")));
     }
+
+    #[test]
+    fn a_stored_symptom_with_the_number_of_its_invariant_is_the_same_symptom() {
+        let symptom_of = |failure: &str| -> Symptom {
+            let stored = serde_json::json!({
+                "severity": "false-success",
+                "differences": [],
+                "missing_writes": [],
+                "failure": failure,
+            });
+            serde_json::from_value(stored).unwrap()
+        };
+        let stored = symptom_of("I2 same-list: the voters differ");
+
+        assert!(stored.covers(&symptom_of("same-list: the voters differ")));
+        assert!(!stored.covers(&symptom_of("one-cluster: the voters differ")));
+    }
 }
