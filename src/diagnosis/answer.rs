@@ -142,7 +142,9 @@ impl Diagnosis {
 
     fn describe_no_failure(&self, has_kubeadm_succeeded: bool) -> &'static str {
         match self.basis {
-            Basis::Run => "no kubeadm command and no task has failed in this run",
+            Basis::Run => {
+                "no kubeadm command has failed in this run; `joinder report DIR` shows its result"
+            }
             Basis::Snapshot => {
                 "what joinder could read shows none of the failures that it knows; there may be others"
             }

@@ -372,6 +372,20 @@ fn a_run_that_has_failed_without_kubeadm_is_said_to_have_failed() {
 }
 
 #[test]
+fn a_task_that_has_failed_with_a_known_bug_is_not_denied() {
+    let folder = TempDir::new().expect("a folder");
+    let record = "tests/data/runs/bug-known.jsonl.gz";
+    fs::copy(record, folder.path().join("events.jsonl.gz")).expect("copied");
+
+    let output = joinder(&["explain", path_arg(folder.path())]);
+
+    let answer = stdout_of(&output);
+    assert!(!answer.contains("no task has failed"), "{answer}");
+    assert!(answer.contains("`joinder report DIR`"), "{answer}");
+    assert_eq!(stderr_of(&output), "");
+}
+
+#[test]
 fn no_labelled_input_gets_a_destructive_command_or_a_long_answer() {
     for entry in fs::read_dir("tests/data/explain").expect("the inputs") {
         let path = entry.expect("a file").path();

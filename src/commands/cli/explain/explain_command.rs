@@ -108,7 +108,7 @@ pub(in crate::cli) async fn explain(args: &ExplainArgs) -> CommandResult {
         "no cause  the input has no text to read\n".to_owned()
     };
     print_diagnoses(&diagnoses, &nodes, &text, args.output)?;
-    if nodes.is_empty() && shows_neither_failure_nor_success(&diagnoses) {
+    if !has_runs && nodes.is_empty() && shows_neither_failure_nor_success(&diagnoses) {
         stderr::print(ACCEPTED_INPUT_HINT);
     }
 
