@@ -89,6 +89,7 @@ fn a_wrong_guess_gets_the_right_command() {
             4,
             "make WHAT=cmd/kubeadm",
         ),
+        ("report w.yaml", 4, "name that directory, or put"),
         ("explain faults.kill", 4, "`joinder schema faults.kill`"),
         ("schema faults.partion", 2, "did you mean \"partition\"?"),
     ] {
@@ -97,6 +98,14 @@ fn a_wrong_guess_gets_the_right_command() {
         assert_exit_code(&output, code);
         assert_contains(&stderr_of(&output), advice);
     }
+}
+
+#[test]
+fn an_unknown_flag_of_run_is_not_suggested_as_a_command() {
+    let error = stderr_of(&run_with_workflow("run join/first --partition 1/2", ""));
+
+    assert_contains(&error, "'--part'");
+    assert!(!error.contains("-- --partition"), "{error}");
 }
 
 #[test]

@@ -23,6 +23,16 @@ pub(super) fn parse(words: &[OsString]) -> Result<Cli, clap::Error> {
     pflag::parse_matches(grammar, words)
         .and_then(|matches| Cli::from_arg_matches(&matches))
         .map_err(|error| suggest_how_to_start(error, words))
+        .map_err(|error| remove_tip_to_escape_flag(error, words))
+}
+
+/// clap suggests `-- --flag` for an unknown flag, but `run` would start that as a command.
+fn remove_tip_to_escape_flag(mut error: clap::Error, words: &[OsString]) -> clap::Error {
+    if error.kind() == ErrorKind::UnknownArgument && words.get(1).is_some_and(|word| word == "run")
+    {
+        error.remove(ContextKind::Suggested);
+    }
+    error
 }
 
 /// People try `init` and `new` to start a file or a cluster. clap would only suggest a similar spelling, such as `lint`.

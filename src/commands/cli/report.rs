@@ -99,7 +99,7 @@ fn run_folder(path: &Path) -> Result<PathBuf, EnvironmentError> {
         return Ok(folder.to_owned());
     }
     Err(EnvironmentError(format!(
-        "{} is not the directory of a run, into which the report is written; for a results file, use --rounds",
+        "{} is not the directory of a run, into which the report is written\nhint: name that directory, or put a record of events into a new one as events.jsonl or events.jsonl.gz; for a results file, use --rounds",
         path.display()
     )))
 }
