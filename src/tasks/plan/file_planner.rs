@@ -497,7 +497,7 @@ impl MatrixPlanner<'_> {
         let message = "`.env.KUBECONFIG` is your own kubeconfig, not that of the test cluster";
         Some(Problem::at(position, message).with_help(
             "leave it out, because commands get the test cluster's `KUBECONFIG`; for your own, define \
-             `env: {OWN_KUBECONFIG: \"{{ .env.KUBECONFIG }}\"}`",
+             `env: {OWN_KUBECONFIG: \"{{ .env.KUBECONFIG }}\"}` at the top of the file, and read `.env.OWN_KUBECONFIG` here",
         ))
     }
 

@@ -126,12 +126,12 @@
 
 - files: [callers-kubeconfig.yaml]
   answer: Refused, because kubectl would reach the cluster of the user.
-  has: '(?s)is your own kubeconfig.*--> FILE:4:'
+  has: '(?s)is your own kubeconfig.*--> FILE:4:.*`.env.OWN_KUBECONFIG`'
   exitCode: 3
 
 - files: [callers-kubeconfig-unset.yaml]
-  answer: Whether or not the variable is set, setting it is no remedy.
-  has: "commands get the test cluster's"
+  answer: Setting the variable is only a remedy for those who mean another cluster.
+  has: "if the workflow creates nodes.*commands get the test cluster's.*for another cluster, export it"
   lacks: 'set it,'
   exitCode: 3
 

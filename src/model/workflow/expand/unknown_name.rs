@@ -139,8 +139,8 @@ fn advise_on_unknown_name(namespace: Namespace, name: &str, values: &TemplateVal
         Namespace::Env if name == "ARTIFACTS" => "only `cmd`, `args` and `dir` can use it: \
              the directory for artifacts is chosen when the run begins"
             .into(),
-        Namespace::Env if name == "KUBECONFIG" => "leave it out, because commands get the test \
-             cluster's `KUBECONFIG`; for another cluster, give it a value under `env:`"
+        Namespace::Env if name == "KUBECONFIG" => "if the workflow creates nodes, leave it out, because \
+             commands get the test cluster's `KUBECONFIG`; for another cluster, export it, or write the path under `env:`"
             .into(),
         Namespace::Env => "set it, or give it a value under `env:`".into(),
     }
