@@ -63,40 +63,43 @@ pub(crate) async fn build_unpacked_image(
     work_dir: &Path,
 ) -> Result<(), ImageError> {
     let archive_path = work_dir.join(ARCHIVE_NAME);
-    unpack_in_container(session, base, &archive_path).await?;
-    check_not_stopped(session.stop, ACTION)?;
-
-    let mut files = TarBuilder::default();
-    files
-        .add_local_file(&format!("/{ARCHIVE_NAME}"), 0o600, &archive_path)
-        .path_context("read", &archive_path)?;
-    let build = DockerfileBuild::new(session)?;
-    let dockerfile = unpacked_dockerfile(base, &build.label());
-    build.run(name, &dockerfile, files).await
-}
-
-/// Unpacks the component images of `base` in a temporary container, and downloads the result to `archive_path`. The
-/// container is removed afterwards, whether or not that has succeeded.
-async fn unpack_in_container(
-    session: Session<'_>,
-    base: &Image,
-    archive_path: &Path,
-) -> Result<(), ImageError> {
     let container_name = format!("joinder-unpack-{}", random_id(CONTAINER_ID_LENGTH)?);
     let container = ContainerSpec {
         // This only keeps the container running, so that `run_and_download` can execute the unpacking script in it.
         entrypoint: vec!["sleep".into(), "infinity".into()],
         ..container_that_may_mount(&container_name, image_reference(base))
     };
+    let download = run_and_download(session, &container, &archive_path).await;
 
-    let result = run_and_download(session, &container, archive_path).await;
-
+    let build = async {
+        download?;
+        build_from_archive(session, base, name, &archive_path).await
+    };
     let temporary = TemporaryObjects {
         containers: vec![container_name],
         ..TemporaryObjects::default()
     };
-    let leftovers = temporary.remove_all(session.engine, session.stop).await;
+    // The engine takes seconds to delete the container's files.
+    let removal = temporary.remove_all(session.engine, session.stop);
+    let (result, leftovers) = tokio::join!(build, removal);
     session.pass_on_and_report_leftovers(result, &leftovers)
+}
+
+async fn build_from_archive(
+    session: Session<'_>,
+    base: &Image,
+    name: &str,
+    archive_path: &Path,
+) -> Result<(), ImageError> {
+    check_not_stopped(session.stop, ACTION)?;
+
+    let mut files = TarBuilder::default();
+    files
+        .add_local_file(&format!("/{ARCHIVE_NAME}"), 0o600, archive_path)
+        .path_context("read", archive_path)?;
+    let build = DockerfileBuild::new(session)?;
+    let dockerfile = unpacked_dockerfile(base, &build.label());
+    build.run(name, &dockerfile, files).await
 }
 
 /// Starts the container, runs the unpacking script in it, and downloads the result to `archive_path`.
