@@ -1,6 +1,7 @@
 //! The documentation and the JSON Schema agree with the program. `JOINDER_UPDATE=1` rewrites the generated files.
 
 mod broken_probes;
+mod ci_cache;
 #[path = "../common/files.rs"]
 mod files;
 mod installers;
