@@ -14,7 +14,7 @@ use super::case_files::{
 use super::ci::junit;
 use super::task_logs::TaskLogs;
 use joinder_model::event::{Event, EventRecord};
-use joinder_model::ledger::file::{LedgerWriter, RunPart};
+use joinder_model::ledger::file::{LedgerSchedule, LedgerWriter};
 use joinder_model::record::{EVENTS_FILE, FinishError, RecordWriter};
 use joinder_model::state::{Case, CaseStatus, RunState};
 
@@ -100,24 +100,15 @@ impl ArtifactsWriter {
     }
 
     /// From now on, also appends each round to this ledger.
-    pub fn open_ledger(&mut self, path: &Path, part: Option<RunPart>) -> io::Result<()> {
+    pub fn open_ledger(&mut self, path: &Path, schedule: LedgerSchedule) -> io::Result<()> {
         let mut writer = LedgerWriter::open(path).map_err(|error| with_path(&error, path))?;
-        // A part has its own count of rounds.
-        writer.requires_all_rounds = part.is_none();
-        writer.part = part;
+        writer.schedule = schedule;
         self.ledger = Some(Ledger {
             path: path.to_owned(),
             writer,
             is_last_round_pending: false,
         });
         Ok(())
-    }
-
-    /// Tells the open ledger that the user has asked for no particular number of rounds, so that none can be missing.
-    pub fn allow_any_number_of_rounds(&mut self) {
-        if let Some(ledger) = &mut self.ledger {
-            ledger.writer.requires_all_rounds = false;
-        }
     }
 
     /// The pages, the trace and the JUnit file that joinder has written into `dir` itself.

@@ -29,6 +29,7 @@ mod ignored_flags;
 mod kept_cluster;
 mod kinder;
 mod kubeconfig;
+mod ledger_schedule;
 mod lint;
 mod list_cases;
 mod list_runs;

@@ -6,12 +6,12 @@ use std::time::Duration;
 
 use anyhow::anyhow;
 use serde_json::{Value, json};
-use sha2::{Digest, Sha256};
 
 use super::args::{RunArgs, inconclusive_policy};
 use super::frontend::CliFrontend;
 use super::ignored_flags::{UsedOptions, check_flags_have_effect, warn_of_flags_without_effect};
 use super::kinder::workflow_output::{self, KinderConsole};
+use super::ledger_schedule::describe_schedule;
 use super::placement::{JobCount, Placement, avoid_subnets_of, files_needed_by};
 use super::planned_addresses::{all_networks_if_subnet_is_taken, print_config_changes};
 use super::select_cases::load_selected_cases;
@@ -29,13 +29,12 @@ use crate::runner::{
 };
 use joinder_model::event::ENFORCE_FLAG;
 use joinder_model::ledger::comparison::Comparison;
-use joinder_model::ledger::file::RunPart;
+use joinder_model::ledger::file::LedgerSchedule;
 use joinder_model::state::Bus;
 use joinder_model::text::make_printable;
 use joinder_report::{ArtifactsError, Verbosity, results_as_json};
 use joinder_system::clock::Stamp;
 use joinder_system::random;
-use joinder_system::secret::mask;
 use joinder_system::self_usage::ProcessUsage;
 use joinder_system::shell::quoted;
 use joinder_system::wait::{set_patience_factor, timeout};
@@ -86,7 +85,7 @@ pub(super) async fn run(given: &RunArgs, style: OutputStyle) -> CommandResult {
     // With `--repeat`, each case is scheduled several times. This process may get only a share of that schedule.
     let all_rounds = schedule_rounds(&cases, &options.rounds)?;
     let schedule = select_part(all_rounds.clone(), args, &placement)?;
-    options.rounds.part = describe_part(args, &all_rounds, &schedule);
+    options.rounds.schedule = describe_schedule(args, &options.cluster, &all_rounds, &schedule);
     check_outputs_leave_inputs_alone(args, &options, &identity.run_id)?;
 
     let plans = scheduled_plans(&cases, &schedule);
@@ -255,29 +254,6 @@ fn select_part(
     Ok(selected)
 }
 
-/// What the ledger says about this process's share of the rounds. `None` without `--part`.
-fn describe_part(
-    args: &RunArgs,
-    all_rounds: &[ScheduledCase],
-    own_rounds: &[ScheduledCase],
-) -> Option<RunPart> {
-    let part = args.placement.part?;
-    let mut hasher = Sha256::new();
-    for case in all_rounds {
-        hasher.update(mask(&case.plan.case).as_bytes());
-        hasher.update(case.plan.cluster.kubernetes.as_deref().unwrap_or_default());
-    }
-
-    Some(RunPart {
-        number: part.number(),
-        count: part.count,
-        rounds: own_rounds.len(),
-        total_rounds: all_rounds.len(),
-        until_fail: args.rounds.until_fail,
-        schedule: format!("{:.8x}", hasher.finalize()),
-    })
-}
-
 /// Describes the Kubernetes Job that runs `schedule` for `--on`. It first makes the checks that each pod would make,
 /// so that a mistake is reported before any pod starts.
 fn describe_kubernetes_job(
@@ -388,7 +364,7 @@ fn round_options(args: &RunArgs) -> RoundOptions {
         repeat: args.rounds.repeat,
         until_fail: args.rounds.until_fail,
         // Set once the cases are scheduled.
-        part: None,
+        schedule: LedgerSchedule::Unknown,
         ledger: args.rounds.ledger.clone(),
     }
 }

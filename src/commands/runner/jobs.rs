@@ -275,7 +275,7 @@ impl SharedState<'_> {
         let mut artifacts =
             ArtifactsWriter::for_case_to_merge(self.run_folder.path(), record_folder)?;
         if let Some(ledger) = self.ledger {
-            self.run.open_ledger(&mut artifacts, ledger)?;
+            artifacts.open_ledger(ledger, self.run.options.rounds.schedule.clone())?;
         }
         let engine = self.run.engine.map(|engine| &engine.info);
         Ok(Recording::start(

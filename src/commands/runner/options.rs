@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use super::cluster_options::ClusterOptions;
 use super::conclusion::InconclusivePolicy;
-use joinder_model::ledger::file::RunPart;
+use joinder_model::ledger::file::LedgerSchedule;
 use joinder_report::DisplayOptions;
 use joinder_tasks::plan::PlanOptions;
 
@@ -42,8 +42,8 @@ pub(crate) struct RoundOptions {
     pub(crate) repeat: Option<NonZeroU32>,
     /// End the run after the first case that fails.
     pub(crate) until_fail: bool,
-    /// Set if this is one of several runs whose ledgers are merged.
-    pub(crate) part: Option<RunPart>,
+    /// What the ledger records of the other rounds.
+    pub(crate) schedule: LedgerSchedule,
     /// The ledger, if the user has named one.
     pub(crate) ledger: Option<PathBuf>,
 }

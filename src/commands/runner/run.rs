@@ -242,7 +242,7 @@ impl Run<'_> {
     fn start_recording(&self, folder: &RunFolder, ledger: Option<&Path>) -> io::Result<Recording> {
         let mut artifacts = ArtifactsWriter::create(folder.path())?;
         if let Some(ledger) = ledger {
-            self.open_ledger(&mut artifacts, ledger)?;
+            artifacts.open_ledger(ledger, self.options.rounds.schedule.clone())?;
         }
 
         let reporter = if self.options.is_quiet {
@@ -253,20 +253,6 @@ impl Run<'_> {
         let engine = self.engine.map(|engine| &engine.info);
         let reporter = reporter.stopping_with(&self.stop.abort);
         Ok(Recording::start(reporter, self.events, self.id, engine))
-    }
-
-    pub(super) fn open_ledger(
-        &self,
-        artifacts: &mut ArtifactsWriter,
-        path: &Path,
-    ) -> io::Result<()> {
-        let rounds = &self.options.rounds;
-        artifacts.open_ledger(path, rounds.part.clone())?;
-        // `--until-fail` alone has only an upper limit.
-        if rounds.repeat.is_none() {
-            artifacts.allow_any_number_of_rounds();
-        }
-        Ok(())
     }
 
     /// Removes the containers and networks that crashed runs have left behind. Failures are only

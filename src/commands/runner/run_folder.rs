@@ -8,6 +8,7 @@ use std::sync::OnceLock;
 use super::options::RoundOptions;
 use super::run_files::make_room;
 use super::schedule::ScheduledCase;
+use joinder_model::ledger::file::LedgerSchedule;
 use joinder_model::record::RecordWriter;
 use joinder_report::ArtifactsWriter;
 use joinder_system::env;
@@ -130,7 +131,9 @@ impl RunFolder {
         if rounds.ledger.is_some() {
             return rounds.ledger.clone();
         }
-        let needs_ledger = rounds.repeat.is_some() || rounds.until_fail || rounds.part.is_some();
+        let needs_ledger = rounds.repeat.is_some()
+            || rounds.until_fail
+            || matches!(rounds.schedule, LedgerSchedule::Part(_));
         if !needs_ledger {
             return None;
         }

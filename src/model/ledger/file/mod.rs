@@ -5,6 +5,7 @@
 
 mod check_path;
 mod parts;
+mod planned_cases;
 mod reader;
 mod round;
 mod table;
@@ -13,8 +14,9 @@ mod tests;
 mod writer;
 
 pub(crate) use check_path::CheckPath;
+pub use planned_cases::{PlannedCase, PlannedCases};
 pub use reader::{LedgerContents, read_ledgers};
 pub use round::LedgerEntry;
 pub use round::{Reason, RunPart};
 pub use table::{LedgerSummary, merge_ledgers};
-pub use writer::LedgerWriter;
+pub use writer::{LedgerSchedule, LedgerWriter};

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::planned_cases::list_failed_runs;
 use super::round::{LedgerEntry, RowKey, RunPart};
 use crate::ledger::statistics::RoundOutcome;
 
@@ -25,12 +26,7 @@ pub(super) fn describe_missing_parts(rounds: &[LedgerEntry]) -> Vec<String> {
 /// One sentence for each case of which no run has recorded as many rounds as one has planned. So an interrupted run is
 /// made up for by repeating it, as a part is.
 pub(super) fn describe_interrupted_runs(rounds: &[LedgerEntry]) -> Vec<String> {
-    // `--until-fail` ends a run at its first failure.
-    let failed_runs: BTreeSet<&str> = rounds
-        .iter()
-        .filter(|round| round.outcome == RoundOutcome::Failed)
-        .map(|round| round.run_id.as_str())
-        .collect();
+    let failed_runs = list_failed_runs(rounds);
 
     let mut cases_of_runs: BTreeMap<(&str, String), Vec<&LedgerEntry>> = BTreeMap::new();
     for round in rounds {

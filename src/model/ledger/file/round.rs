@@ -82,6 +82,12 @@ pub struct LedgerEntry {
     /// How many rounds of its case the run has planned. Only if that is known and more than one, and there is no `part`.
     #[serde(rename = "rounds", default, skip_serializing_if = "Option::is_none")]
     pub(super) planned_rounds: Option<u32>,
+    /// A hash of the case and its options, as in `planned_cases`. Ledgers before joinder 0.9 lack it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) case_id: Option<String>,
+    /// The names of all cases of the run, by their IDs. Only in the first line of a run with several, if there is no `part`.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(super) planned_cases: BTreeMap<String, String>,
     pub(super) seed: u64,
     pub outcome: RoundOutcome,
     pub reasons: Vec<Reason>,
@@ -192,7 +198,7 @@ pub(super) struct RowKey {
 impl LedgerEntry {
     /// Describes one execution (round) of a case that has just ended, as a line for the ledger. `None` if the round
     /// does not count: a signal has stopped it, or the start of its run is unknown.
-    pub(super) fn from_case(run: &RunState, case: &Case, part: Option<RunPart>) -> Option<Self> {
+    pub(super) fn from_case(run: &RunState, case: &Case) -> Option<Self> {
         let outcome = RoundOutcome::from_case(case)?;
         let run_info = run.info.as_ref()?;
         let workflow_file = Path::new(&case.file);
@@ -213,6 +219,8 @@ impl LedgerEntry {
             index: index_if_values_are_masked(case),
             round: case.round,
             planned_rounds: None,
+            case_id: None,
+            planned_cases: BTreeMap::new(),
             seed: case.seed,
 
             // What it ran with.
@@ -241,7 +249,7 @@ impl LedgerEntry {
             processors: std::thread::available_parallelism().ok().map(usize::from),
             machine: machine_name(),
             other_cluster_count: case.neighbours,
-            part,
+            part: None,
         })
     }
 

@@ -6,6 +6,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use super::parts::{describe_interrupted_runs, describe_missing_parts, describe_skipped_numbers};
+use super::planned_cases::describe_unreached_cases;
 use super::round::RowKey;
 use super::{LedgerEntry, Reason, read_ledgers};
 use crate::ledger::comparison::{ComparedCase, Comparison};
@@ -49,6 +50,7 @@ pub fn merge_ledgers(paths: &[PathBuf]) -> io::Result<LedgerSummary> {
 
     let mut gaps = describe_missing_parts(&contents.entries);
     gaps.extend(describe_interrupted_runs(&contents.entries));
+    gaps.extend(describe_unreached_cases(&contents.entries));
     if !gaps.is_empty() {
         table = format!("**Incomplete:** {}.\n\n{table}", gaps.join("; "));
     }

@@ -314,7 +314,7 @@ fn a_write_gap_that_never_ends_is_in_the_ledger() {
         revision: 0,
     });
 
-    let round = LedgerEntry::from_case(&run, &run.finished_cases[0], None).expect("a round");
+    let round = LedgerEntry::from_case(&run, &run.finished_cases[0]).expect("a round");
 
     assert_eq!(serde_json::json!(round)["ms"]["write_gap"], 30_000);
 }

@@ -4,8 +4,9 @@ use std::collections::HashSet;
 use std::fs::File;
 use std::io::{self, Read};
 use std::path::Path;
+use std::sync::Arc;
 
-use super::{LedgerEntry, RunPart};
+use super::{LedgerEntry, PlannedCases, RunPart};
 use crate::state::{Case, RunState};
 use crate::text::Account;
 use joinder_system::append_log::AppendLog;
@@ -20,10 +21,21 @@ pub struct LedgerWriter {
     log: AppendLog,
     /// The lines that [`Self::append_once`] leaves out.
     known_lines: HashSet<String>,
-    /// Is written into each line.
-    pub part: Option<RunPart>,
-    /// Whether each line says how many rounds were planned, so that a merge notices if the run ends early.
-    pub requires_all_rounds: bool,
+    pub schedule: LedgerSchedule,
+}
+
+/// What the lines of a run say about its other rounds, so that a merge notices if the run ends early.
+#[derive(Clone, Debug, Default)]
+pub enum LedgerSchedule {
+    #[default]
+    Unknown,
+    /// This is one of several runs whose ledgers are merged.
+    Part(RunPart),
+    Whole {
+        cases: Arc<PlannedCases>,
+        /// `--until-fail` alone has only an upper limit.
+        requires_all_rounds: bool,
+    },
 }
 
 impl LedgerWriter {
@@ -53,8 +65,7 @@ impl LedgerWriter {
         Ok(Self {
             log,
             known_lines: HashSet::new(),
-            part: None,
-            requires_all_rounds: false,
+            schedule: LedgerSchedule::Unknown,
         })
     }
 
@@ -84,12 +95,21 @@ impl LedgerWriter {
         account: Option<Account>,
         artifacts_error: Option<&str>,
     ) -> io::Result<()> {
-        let Some(mut round) = LedgerEntry::from_case(run, case, self.part.clone()) else {
+        let Some(mut round) = LedgerEntry::from_case(run, case) else {
             return Ok(());
         };
         round.account = account.map(Box::new);
-        if self.requires_all_rounds && case.rounds > 1 {
-            round.planned_rounds = Some(case.rounds);
+        match &self.schedule {
+            LedgerSchedule::Unknown => {}
+            LedgerSchedule::Part(part) => round.part = Some(part.clone()),
+            LedgerSchedule::Whole {
+                cases,
+                requires_all_rounds,
+            } => {
+                cases.record_in(&mut round, case.index);
+                round.planned_rounds =
+                    (*requires_all_rounds && case.rounds > 1).then_some(case.rounds);
+            }
         }
         if let Some(error) = artifacts_error {
             round.note_incomplete_artifacts(case, error);
