@@ -212,7 +212,7 @@ async fn a_known_bug_excuses_a_crash_only_if_it_names_that() {
         (", damage: [crash]", Verdict::KnownFailure),
     ] {
         let bug = format!(
-            "knownBad: [{{kubeadm: {{'1.36': '>=1.36.0'}}, issue: x/y#1, fails: {{step: check{damage}}}}}],"
+            "knownBad: [{{kubeadm: {{'1.36': '>=1.36.0'}}, issue: x/y#1, fails: {{step: check, error: exit{damage}}}}}],"
         );
 
         let run = run(&bug, &[&end_etcd("killed"), WAIT, check]).await;

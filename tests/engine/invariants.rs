@@ -157,7 +157,7 @@ async fn run_with_vague_join_error(known_bad_task: &str) -> FinishedRun {
         .set_behavior("one-control-plane-2", Behavior::Fails(error));
     let workflow = format!(
         "{{version: 2, cluster: {{name: one, controlPlanes: 2}},
-               knownBad: [{{kubeadm: {{\"1.36\": \">=1.36.0\"}}, issue: x/y#1, fails: {{step: {known_bad_task}}}}}],
+               knownBad: [{{kubeadm: {{\"1.36\": \">=1.36.0\"}}, issue: x/y#1, fails: {{step: {known_bad_task}, error: timed out}}}}],
                tasks: [{{name: init, init: {{}}}}, {{name: join, join: {{}}}}, {{name: other, wait: {{time: 1s}}}}]}}"
     );
 

@@ -57,8 +57,7 @@ fn rig_without_services() -> Rig {
 #[tokio::test(start_paused = true)]
 async fn a_dead_cluster_fails_and_the_message_says_how_to_declare_that() {
     let unrelated_failure = "{name: other, exec: {nodes: cp1, command: ['false'], exitCode: 1}}";
-    let bug_of_other_version =
-        "knownBad: [{kubeadm: {'1.31': '>=1.31.0'}, issue: x/y#1, fails: {step: break}}],";
+    let bug_of_other_version = "knownBad: [{kubeadm: {'1.31': '>=1.31.0'}, issue: x/y#1, fails: {step: break, error: exit}}],";
 
     for (keys, tasks) in [
         ("", &[LOSE_QUORUM][..]),
@@ -127,8 +126,7 @@ async fn without_clients_a_declared_outage_of_the_api_lasts_until_the_next_task(
 
 #[tokio::test(start_paused = true)]
 async fn a_declared_outage_is_exempt() {
-    let known_bug =
-        "knownBad: [{kubeadm: {'1.36': '>=1.36.0'}, issue: x/y#1, fails: {step: use}}],";
+    let known_bug = "knownBad: [{kubeadm: {'1.36': '>=1.36.0'}, issue: x/y#1, fails: {step: use, error: exit}}],";
     let failing_task = "{name: use, exec: {nodes: cp1, command: [kubectl]}}";
     let alarm = "{name: fill, exec: {nodes: cp1, command: [fill-up]}}";
 

@@ -10,6 +10,12 @@ cluster:
   workers: 1
   versions:
   - {nodes: [cp2, workers], kubernetes: "{{ .vars.to }}"}
+knownBad:
+# The versions are those of the cluster. The bug only shows if the new nodes have its fix.
+- kubeadm: {"1.32": ">=1.32.0", "1.33": "<1.33.12", "1.34": "<1.34.8", "1.35": "<1.35.5", "1.36": "<1.36.1"}
+  issue: kubernetes/kubeadm#3310
+  fails: {step: join, error: Forbidden (user=kube-apiserver-kubelet-client}
+  strict: false
 tasks:
 - name: init
   timeout: 5m

@@ -13,6 +13,7 @@ mod cluster;
 mod coverage;
 mod damage_evidence;
 mod describe_event;
+mod ended_voters;
 mod event_bus;
 mod explained_verdict;
 mod fault_log;

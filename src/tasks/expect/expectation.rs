@@ -137,7 +137,7 @@ macro_rules! expectations {
                     residues: context.residues(),
                     kubeadm_nodes: context.kubeadm_nodes(),
                     nodes_with_definite_error: context.nodes_with_definite_error(),
-                    was_starved: context.state.measurements.starvation.is_severe_during(context.window),
+                    was_starved: context.state.can_overload_explain(context.window),
                     ..Assessment::default()
                 };
                 if let Some(joins) = &self.joins {

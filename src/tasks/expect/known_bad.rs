@@ -40,8 +40,9 @@ fn default_strict() -> bool {
 pub struct FailurePattern {
     /// The name of the task.
     pub step: String,
-    /// Text in the step's error, or in the message of a failed expectation. Default: any error of the step; if the step has passed, any failure
-    /// of the task's only expectation.
+    /// Text in the step's error, or in the message of a failed expectation.
+    // Only the workflows in records up to joinder 0.8 can lack it.
+    #[schemars(required)]
     pub error: Option<String>,
     /// What the failed join leaves in etcd.
     pub residue: Option<Residue>,
@@ -164,7 +165,7 @@ impl FailurePattern {
         }
     }
 
-    /// Whether the failure has the error that this pattern of a known bug describes. A pattern without an `error`
+    /// Whether the failure has the error that this pattern of a known bug describes. In an old record, a pattern without an `error`
     /// stands for the main failure of the task.
     fn matches_error(&self, failure: &Failure, task: &FailedTask<'_>) -> bool {
         match self.error.as_deref() {
@@ -244,6 +245,12 @@ impl KnownBad {
     /// Whether this bug excuses that kind of damage once it has shown. `run`, `qualify` and `explore` all decide by this.
     pub fn names_damage(&self, kind: Harm) -> bool {
         self.fails.damage.iter().any(|named| named.includes(kind))
+    }
+
+    /// Whether this entry is about the bug that a probe has recognised by its `issue`, and accepts that `error`.
+    pub fn lists(&self, issue: &str, error: &str) -> bool {
+        let accepted = self.fails.error.as_deref().unwrap_or_default();
+        self.issue == issue && error.contains(accepted)
     }
 
     /// Whether the kubeadm and the etcd that ran have this known bug. If the bug lists versions
@@ -445,8 +452,7 @@ impl FailedTask<'_> {
             BugMatch::Unknown => Some(Conclusion::inconclusive(failures_text)),
             // The task has failed in a way that no known bug explains.
             BugMatch::No if all_bugs.task_verdict == Verdict::Fail => {
-                let hint = self.hint_to_name_expectation(bug);
-                Some(Conclusion::fail(failures_text + hint))
+                Some(Conclusion::fail(failures_text))
             }
             // Other known bugs explain the task, or may explain it, so this one gets no verdict.
             BugMatch::No => None,
@@ -493,22 +499,6 @@ impl FailedTask<'_> {
         let conclusion = Conclusion::fail(join_texts(unexplained));
         let expected = "nothing else fails".to_owned();
         Some(conclusion.into_judgement(CheckId::BesidesKnownBug, expected))
-    }
-
-    /// Returns advice on how to describe a known bug more exactly, or the empty text if that would not help.
-    ///
-    /// If only expectations have failed and the task has several, a bug must name an `error` to match any of them.
-    fn hint_to_name_expectation(&self, bug: &KnownBad) -> &'static str {
-        // `fails.step` holds the name of a task.
-        let is_about_this_task = bug.fails.step == self.name;
-        let is_unspecific = bug.fails.error.is_none() && self.expectation_count > 1;
-        let only_expectations_failed = self.failures.iter().all(is_failed_expectation);
-
-        if is_about_this_task && is_unspecific && only_expectations_failed {
-            "; the task has several expectations: put the check that shows the bug into `fails.error`, and name its consequences in `fails.also`"
-        } else {
-            ""
-        }
     }
 
     /// Describes all failures of the task. If the known bug names what a failed join leaves in etcd
@@ -756,10 +746,9 @@ mod tests {
             task.explain(&[entry("")], &release("v1.34.4")).verdict,
             Verdict::KnownFailure
         );
-        assert!(
-            explain(&[entry("")], &failures, &Residues::new()).judgements[0]
-                .actual
-                .contains("into `fails.error`"),
+        assert_eq!(
+            explain(&[entry("")], &failures, &Residues::new()).verdict,
+            Verdict::Fail,
             "one of two"
         );
         assert_eq!(

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use super::own_settings::OwnSettings;
+use super::probe_rule::find_recognised_issue;
 use super::watched_cluster::WatchedClusterChecks;
 use super::{CaseSetup, Invariant, Invariants, Rule, RuleContext, RuleResult, Violation};
 use joinder_model::event::upstream::timeout::reports_timeout;
@@ -45,6 +46,8 @@ pub struct InvariantVerdict {
     pub follows_kubeadm_timeout: bool,
     /// The harm that a violation shows, if a workflow can intend that.
     pub incident: Option<Incident>,
+    /// The upstream issue of the bug that a violation is, if the check recognises that.
+    pub issue: Option<String>,
 }
 
 impl InvariantChecker {
@@ -94,7 +97,11 @@ impl InvariantChecker {
             };
             if let Err(violation) = rule.check_event(record, &context) {
                 self.violated.insert(*invariant);
-                violated.push(InvariantVerdict::from_new_violation(violation, &context));
+                let mut verdict = InvariantVerdict::from_new_violation(violation, &context);
+                if let Some(issue) = find_recognised_issue(&record.event, *invariant) {
+                    verdict.name_known_bug(issue);
+                }
+                violated.push(verdict);
             }
         }
         self.apply_settings(violated)
@@ -286,6 +293,7 @@ impl InvariantVerdict {
             is_timeout: false,
             follows_kubeadm_timeout: false,
             incident: None,
+            issue: None,
             invariant,
             node: None,
             judgement,
@@ -310,10 +318,16 @@ impl InvariantVerdict {
         let node = violation.node.as_ref().and_then(|it| state.nodes.get(it));
         let kubeadm_error = node.and_then(|it| it.kubeadm_runs.last()?.error.as_deref());
         Self {
-            was_starved: state.measurements.starvation.is_severe_during(recent_past),
+            was_starved: state.can_overload_explain(recent_past),
             follows_kubeadm_timeout: kubeadm_error.is_some_and(reports_timeout),
             ..Self::from_violation(context.invariant, violation)
         }
+    }
+
+    fn name_known_bug(&mut self, issue: &str) {
+        let advice = format!("this is the known bug {issue}; to accept it, list it in `knownBad`");
+        self.judgement.advice.push(advice);
+        self.issue = Some(issue.to_owned());
     }
 
     fn from_damage(damage: Damage) -> Self {
@@ -325,6 +339,7 @@ impl InvariantVerdict {
             is_timeout: false,
             follows_kubeadm_timeout: false,
             incident: Some(damage.incident),
+            issue: None,
         }
     }
 

@@ -20,7 +20,7 @@ use joinder_model::event::{ProbeFailure, ProbeResult};
 pub(super) const INFO: InvariantInfo = InvariantInfo {
     requirement: "each API server returns the logs of a pod on each node",
     evidence: "the request of `kubectl logs`, for one of kubeadm's pods on each node that has any",
-    tolerance: "1 min; [a known bug of mixed versions](#a-ready-cluster-can-be-used)",
+    tolerance: "1 min",
     inconclusive_if: "a node or the API could not be asked, or it failed on a busy machine",
     advice: "check the way from that API server to the kubelet's port 10250: its client certificate, a proxy and NO_PROXY, and firewalls",
     ..InvariantInfo::DEFAULTS

@@ -1,7 +1,7 @@
 //! Judges an invariant by the recorded results of its probes.
 
 use super::rule_result::list_flaws;
-use super::{Rule, RuleContext, RuleResult, Violation};
+use super::{Invariant, Rule, RuleContext, RuleResult, Violation};
 use joinder_model::event::{Event, EventRecord, ProbeFailure};
 use joinder_system::clock::human_duration;
 use joinder_system::time_range::TimeRange;
@@ -10,7 +10,6 @@ use joinder_system::time_range::TimeRange;
 #[derive(Default)]
 pub(super) struct ProbeRule {
     inconclusive_reason: Option<String>,
-    known_bug: Option<Violation>,
     success: Option<RuleResult>,
     not_applicable_reason: Option<String>,
 }
@@ -44,7 +43,7 @@ impl Rule for ProbeRule {
             }
             Err(ProbeFailure::KnownBug { issue, problems }) => {
                 let actual = format!("{issue}: {}", list_flaws(problems));
-                self.known_bug = Some(Violation::new(actual, [record.seq]));
+                return Err(Violation::new(actual, [record.seq]));
             }
             Err(ProbeFailure::Broken(problems)) => {
                 let attempts = TimeRange::new(*began, record.time);
@@ -64,14 +63,24 @@ impl Rule for ProbeRule {
     fn final_result(&self, _: &RuleContext) -> RuleResult {
         if let Some(reason) = &self.inconclusive_reason {
             RuleResult::Inconclusive(reason.clone())
-        } else if let Some(violation) = &self.known_bug {
-            RuleResult::KnownBug(violation.clone())
         } else if let Some(success) = &self.success {
             success.clone()
         } else {
             let reason = self.not_applicable_reason.as_deref();
             RuleResult::NotApplicable(reason.unwrap_or("no probe was due in this case").into())
         }
+    }
+}
+
+/// The upstream issue of the bug that the probe of this `invariant` has recognised, if `event` has such a result.
+pub(super) fn find_recognised_issue(event: &Event, invariant: Invariant) -> Option<&str> {
+    match event {
+        Event::Probed {
+            invariant: probed,
+            result: Err(ProbeFailure::KnownBug { issue, .. }),
+            ..
+        } if *probed == invariant.check_id() => Some(issue),
+        _ => None,
     }
 }
 
@@ -89,6 +98,7 @@ impl ProbeRule {
             list_flaws(problems)
         );
         if !context.invariant.info().only_fails_by_wrong_answer
+            && !context.state.have_most_voters_ended()
             && let Some(busy_machine) = context.state.measurements.detect_busy_machine(attempts)
         {
             self.inconclusive_reason = Some(format!("{actual}; but {}", busy_machine.description));

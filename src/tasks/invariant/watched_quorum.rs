@@ -15,8 +15,6 @@ pub(super) const REQUIREMENT: &str = "at the end, etcd has a quorum";
 const TOLERANCE: Duration = Duration::from_secs(10);
 /// A stalled disk, which joinder cannot see in time, may keep running members from responding for this long.
 const MAX_STALL: Duration = Duration::from_secs(30);
-/// A running process is measured once a second.
-const MAX_MEASUREMENT_AGE: Duration = Duration::from_secs(5);
 
 #[derive(Default)]
 pub(super) struct WatchedQuorum {
@@ -97,7 +95,7 @@ fn judge_lost_quorum(
     );
 
     // A busy machine can keep a member from responding, but does not end its process.
-    let ended = list_voters_without_process(state);
+    let ended = state.voters_without_process();
     if state.has_quorum_without(ended.len())
         && let Some(doubt) = find_doubt(state, outage)
     {
@@ -118,20 +116,6 @@ fn judge_lost_quorum(
         .showing(Harm::Outage, TimeRange::new(outage.start, outage.start))
         .with_sentence(actual);
     RuleResult::Violated(violation.possibly_intended(context))
-}
-
-fn list_voters_without_process(state: &ClusterState) -> Vec<String> {
-    let running = |component| {
-        (state.measurements).nodes_running_before(component, state.now, MAX_MEASUREMENT_AGE)
-    };
-    let (measured_nodes, nodes_with_etcd) = (running("node"), running("etcd"));
-
-    let mut nodes = state.silent_voter_nodes();
-    nodes.retain(|node| {
-        state.is_kept_down(node)
-            || (measured_nodes.contains(node) && !nodes_with_etcd.contains(node))
-    });
-    nodes
 }
 
 fn find_doubt(state: &ClusterState, outage: TimeRange) -> Option<String> {

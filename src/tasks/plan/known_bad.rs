@@ -16,6 +16,7 @@ pub(super) fn check_entries(entries: &[KnownBad], tasks: &[Task], findings: &mut
         check_versions(entry, &path, findings);
 
         let fails_path = path.key("fails");
+        check_error_is_named(entry, &fails_path, findings);
         let step_path = fails_path.key("step");
         let task_name = &entry.fails.step;
         if let Some(task) = find_task(task_name, &all_tasks, &step_path, findings) {
@@ -23,6 +24,18 @@ pub(super) fn check_entries(entries: &[KnownBad], tasks: &[Task], findings: &mut
             // `also` lists further expectations of the task that the bug may make fail.
             check_expectations_exist(&entry.fails.also, task, &fails_path.key("also"), findings);
         }
+    }
+}
+
+/// Without an `error`, any new failure of the task would pass as the known bug.
+fn check_error_is_named(entry: &KnownBad, fails_path: &KeyPath, findings: &mut Findings<'_>) {
+    let error = entry.fails.error.as_deref().unwrap_or_default();
+    if error.trim().is_empty() {
+        findings.report_with_help(
+            fails_path,
+            "this entry does not say which error it accepts",
+            "add `error: TEXT`, with a part of the step's error or of the failed expectation's message",
+        );
     }
 }
 

@@ -3,11 +3,11 @@
 use super::case_facts::{CaseFacts, Finding, PauseState};
 use super::decided_task::{DecidedTask, TaskFailure, any_inconclusive, decide_task};
 use super::overload;
-use super::ruling::{CaseReview, FailedCheck, Ruling, add_advice};
+use super::ruling::{CaseReview, FailedCheck, Ruling, add_advice, is_listed_by};
 use crate::runner::conclusion::Conclusion;
 use joinder_model::event::{CheckId, Harm, IntentSource, Judgement, MissingFile, Outcome, Verdict};
 use joinder_model::state::ClusterState;
-use joinder_tasks::expect::TaskPass;
+use joinder_tasks::expect::{KnownBad, TaskPass};
 use joinder_tasks::invariant::Invariant;
 use joinder_tasks::plan::{Plan, Task};
 
@@ -83,7 +83,7 @@ pub(super) fn decide_case(
     let has_ended_well =
         failures.is_empty() && !stopped && !tasks.iter().any(DecidedTask::has_hit_known_bug);
     let absent_bugs = if has_ended_well {
-        judge_absent_bugs(plan, &tasks)
+        judge_absent_bugs(plan, &tasks, &findings)
     } else {
         Vec::new()
     };
@@ -294,8 +294,17 @@ fn judge_missing_file(file: &MissingFile) -> Judgement {
 }
 
 /// A bug whose task was skipped, or that does not affect the running versions, gets no verdict.
-fn judge_absent_bugs(plan: &Plan, tasks: &[DecidedTask<'_>]) -> Vec<(Task, Judgement)> {
-    let verdicts = plan.known_bad.iter().filter_map(|bug| {
+fn judge_absent_bugs(
+    plan: &Plan,
+    tasks: &[DecidedTask<'_>],
+    findings: &[Finding],
+) -> Vec<(Task, Judgement)> {
+    let is_absent = |bug: &&KnownBad| {
+        !findings
+            .iter()
+            .any(|finding| is_listed_by(bug, &finding.verdict))
+    };
+    let verdicts = plan.known_bad.iter().filter(is_absent).filter_map(|bug| {
         let task = tasks
             .iter()
             .find(|task| task.planned.name == bug.fails.step)?;

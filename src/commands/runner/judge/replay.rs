@@ -24,6 +24,8 @@ mod damage_tests;
 #[cfg(test)]
 mod intent_tests;
 #[cfg(test)]
+mod probe_tests;
+#[cfg(test)]
 mod record_fixture;
 
 /// A recorded run, as far as its events were read.

@@ -7,7 +7,7 @@ use super::decided_task::{DecidedTask, TaskFailure};
 use super::overload;
 use joinder_model::event::{Declaration, Harm, Incident, Judgement};
 use joinder_model::state::ClusterState;
-use joinder_tasks::expect::KnownBad;
+use joinder_tasks::expect::{Affected, KnownBad};
 use joinder_tasks::invariant::InvariantVerdict;
 use joinder_tasks::plan::{Breaks, Language, Plan, Step, Task};
 use joinder_tasks::step::Cmd;
@@ -68,8 +68,23 @@ impl CaseReview<'_> {
                 let is_named = |incident| self.is_named_by_shown_bug(incident);
                 (follows_from_failed_join(verdict) && verdict.node.iter().any(has_join_failed))
                     || verdict.incident.iter().any(is_named)
+                    || self
+                        .plan
+                        .known_bad
+                        .iter()
+                        .any(|bug| self.accepts(bug, verdict))
             }
         }
+    }
+
+    /// Whether the entry lists the bug that a check has recognised, for the versions that ran.
+    fn accepts(&self, bug: &KnownBad, violation: &InvariantVerdict) -> bool {
+        let mut tasks = self.tasks.iter();
+        is_listed_by(bug, violation)
+            && tasks.any(|task| {
+                task.planned.name == bug.fails.step
+                    && bug.affects(&task.facts.running_versions) == Affected::Yes
+            })
     }
 
     fn is_named_by_shown_bug(&self, incident: &Incident) -> bool {
@@ -135,8 +150,15 @@ fn follows_from_failed_join(verdict: &InvariantVerdict) -> bool {
 pub(super) fn may_be_known_bug(violation: &InvariantVerdict, plan: &Plan) -> bool {
     plan.known_bad.iter().any(|bug| {
         let is_named = |incident: &Incident| bug.names_damage(incident.harm);
-        follows_from_failed_join(violation) || violation.incident.iter().any(is_named)
+        follows_from_failed_join(violation)
+            || violation.incident.iter().any(is_named)
+            || is_listed_by(bug, violation)
     })
+}
+
+pub(super) fn is_listed_by(bug: &KnownBad, violation: &InvariantVerdict) -> bool {
+    let issue = violation.issue.as_deref();
+    issue.is_some_and(|issue| bug.lists(issue, &violation.judgement.actual))
 }
 
 /// The verdict of a finding, with the line that would declare its harm and that of `all` others in the same task.
