@@ -13,6 +13,8 @@ pub struct ClusterImages {
     pub node_copy: Option<String>,
     /// Whether it or the image of an upgrade is the user's own build, and not the image of a release.
     pub is_custom_build: bool,
+    /// Whether the user has named the image that the last upgrade goes to, and with it the binaries that it installs.
+    pub is_upgrade_image_named: bool,
     /// What the record says of it.
     pub used: Option<UsedImage>,
     /// What the record says of the image that the last upgrade goes to.

@@ -204,7 +204,7 @@ fn an_option_that_cannot_have_its_effect_says_so() {
         ),
         (
             "lifecycle/upgrade --kubelet /bin/true",
-            0,
+            2,
             "not that of --kubelet",
         ),
         (
@@ -402,8 +402,8 @@ fn a_group_of_joins_runs_with_a_current_version() {
 }
 
 #[test]
-fn a_version_that_leaves_nothing_to_upgrade_gets_a_warning() {
-    for (flags, has_warning) in [
+fn a_version_that_leaves_nothing_to_upgrade_is_refused() {
+    for (flags, is_refused) in [
         ("--kubernetes v1.37.3", true),
         ("--kubernetes 1.38.0-rc.0", true),
         ("--kubernetes v1.37.3 --var to=v1.38.0-rc.0", false),
@@ -411,9 +411,9 @@ fn a_version_that_leaves_nothing_to_upgrade_gets_a_warning() {
     ] {
         let output = joinder_in(".", &format!("run lifecycle/upgrade {flags} --dry-run"));
 
-        assert_exit_code(&output, 0);
-        let text = stdout_of(&output) + &stderr_of(&output);
-        assert_eq!(text.contains("not from v1.36"), has_warning, "{text}");
+        assert_exit_code(&output, if is_refused { 2 } else { 0 });
+        let text = stderr_of(&output);
+        assert_eq!(text.contains("from v1.36 to v1.37"), is_refused, "{text}");
     }
 }
 

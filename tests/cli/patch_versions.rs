@@ -9,7 +9,7 @@ use tempfile::TempDir;
 
 use crate::assertions::assert_contains;
 use crate::results::qualification;
-use crate::support::{assert_exit_code, command, stderr_of, stdout_of};
+use crate::support::{assert_exit_code, command, json_of, stderr_of, stdout_of};
 
 const COMMAND: &str = "v1.37 --against v1.35";
 const FOLDER: &str = "_artifacts/qualify-v1.37.3";
@@ -108,14 +108,50 @@ fn a_later_patch_release_is_only_compared_with_if_it_is_named() {
 }
 
 #[test]
-fn without_the_release_server_it_warns_and_takes_a_published_image() {
+fn without_the_release_server_only_a_quick_check_takes_a_published_image() {
     let dir = tempfile::tempdir().expect("a directory");
 
-    let plan = plan(&dir, COMMAND, false);
+    let refusal = dry_run(&dir, COMMAND, false);
+    let plan = plan(&dir, &format!("{COMMAND} --quick"), false);
 
+    assert_exit_code(&refusal, 4);
+    for expected in ["release/stable-1.37.txt", "such as v1.37.0", "--offline"] {
+        assert_contains(&stderr_of(&refusal), expected);
+    }
     assert_compares(&plan, "v1.37.0", "v1.35.8");
     assert_contains(&plan, "warning: v1.37.0 may not be the newest");
-    assert_contains(&plan, "release/stable-1.37.txt");
+}
+
+#[test]
+fn each_test_is_either_planned_or_named_with_the_reason_why_not() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let list = command(&["qualify", "--list", "-o", "json"])
+        .output()
+        .expect("joinder starts");
+    let tests = json_of(&list);
+
+    for (arguments, reason) in [
+        (
+            "v1.37.3 --against v1.34.4",
+            "by at most one minor version: ",
+        ),
+        (
+            "v1.37.3 --against v1.34.4",
+            "not known for both minor versions: ",
+        ),
+        ("v1.31.9 --against v1.31.2", "1.32 or newer on both sides: "),
+        (
+            "v1.37.3 --against v1.36.3 --kubelet /bin/true",
+            "they run with --image: ",
+        ),
+    ] {
+        let plan = plan(&dir, arguments, false);
+
+        assert_contains(&plan, reason);
+        for test in tests.as_array().expect("a list") {
+            assert_contains(&plan, test["workflow"].as_str().expect("a name"));
+        }
+    }
 }
 
 #[test]

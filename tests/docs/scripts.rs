@@ -26,12 +26,23 @@ fn the_commands_that_ci_takes_from_the_readme_can_be_planned() {
     );
 
     let empty_directory = tempfile::tempdir().expect("a directory");
+    let release_server = tempfile::tempdir().expect("a directory");
+    let labels = release_server.path().join("release");
+    std::fs::create_dir(&labels).expect("created");
+    for minor in ["1.36", "1.37"] {
+        std::fs::write(
+            labels.join(format!("stable-{minor}.txt")),
+            format!("v{minor}.3"),
+        )
+        .expect("written");
+    }
+
     for command in commands.lines() {
         let arguments = command.trim_end_matches(" --dry-run").split(' ').skip(1);
         let output = Command::new(env!("CARGO_BIN_EXE_joinder"))
             .args(arguments)
             .arg("--dry-run")
-            .env("JOINDER_RELEASES", empty_directory.path())
+            .env("JOINDER_RELEASES", release_server.path())
             .current_dir(&empty_directory)
             .output()
             .expect("joinder starts");

@@ -40,6 +40,7 @@ mod secrets;
 mod starvation;
 mod steps;
 mod stops;
+mod substitutions;
 mod support;
 mod wanted_failures;
 mod watched_cluster;

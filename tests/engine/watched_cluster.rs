@@ -8,7 +8,7 @@ use joinder_containers::engine::fake::FailingCalls;
 use joinder_containers::engine::{
     ContainerEngine, ContainerSpec, NetworkAttachment, NetworkSpec, label,
 };
-use joinder_model::event::{Event, IntentSource, Operation, Verdict, WatchNotice};
+use joinder_model::event::{Event, IntentSource, Operation, Outcome, Verdict, WatchNotice};
 use joinder_tasks::plan::Plan;
 use tokio::time::sleep;
 
@@ -69,6 +69,21 @@ async fn create_cluster_by_process(rig: &Rig, cluster: &str, number: u8, job: Op
 async fn remove_node(rig: &Rig, node: &str) {
     rig.engine.remove_container(node).await.expect("removed");
     sleep(Duration::from_secs(5)).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_condition_has_the_version_of_a_cluster_that_was_sampled() {
+    let rig = rig_with_kinds_network().await;
+    let workflow = plan(
+        "{version: 2, cluster: {name: mine}, tasks: [{name: job, wait: {time: 1m}},
+          {name: met, when: {kubernetes: '>=1.30'}, wait: {time: 1s}}, {name: unmet, when: {kubernetes: '<1.30'}, wait: {time: 1s}}]}",
+    );
+
+    let run = run_while(&rig, &workflow, create_node(&rig, "mine", 1)).await;
+
+    assert_eq!(run.outcome("met"), Outcome::Passed);
+    assert!(matches!(run.outcome("unmet"), Outcome::Skipped { .. }));
+    run.assert_passed();
 }
 
 fn plan_without_name() -> Plan {

@@ -72,6 +72,24 @@ fn a_cluster_from_a_users_file_grows_and_has_none_of_its_addresses() {
 
 #[test]
 #[ignore = "needs an engine and joinder's images"]
+fn the_flag_of_a_worker_in_a_users_file_reaches_its_kubelet() {
+    let _room = capacity::reserve(4);
+    let artifacts = tempfile::tempdir().expect("a folder");
+    let config = "tests/data/configs/worker-with-unknown-flag.yaml";
+
+    let output = run_workflow(
+        Path::new("join/untimed"),
+        "real-worker-flag",
+        artifacts.path(),
+        &["--fast", "--config", config],
+    );
+
+    assert_exit_code(&output, 100);
+    assert_contains(&combined_output(&output), "unknown flag: --no-such-flag");
+}
+
+#[test]
+#[ignore = "needs an engine and joinder's images"]
 fn pods_and_services_work_over_ipv6() {
     let _room = capacity::reserve(1);
     let artifacts = tempfile::tempdir().expect("a folder");

@@ -60,7 +60,7 @@ fn the_workflows_own_settings_win_over_its_file() {
 fn templates_have_the_addresses_of_nodes_and_of_the_endpoint() {
     let plan = plan(
         "{controlPlanes: 2, subnet: 10.213.9.0/24, ipFamily: dual-ipv6-first, endpoint: dns-name}",
-        "{name: say, cmd: echo, args: ['{{ .cluster.cp2.host }} {{ .cluster.cp2.ipv4 }} {{ .cluster.endpoint.host }}']}",
+        "{name: say, cmd: echo, args: ['{{ .cluster.cp2.host }} {{ .cluster.cp2.ipv4 }} {{ .cluster.endpoint.host }}']}, {name: up, create: {}}",
     );
 
     let Step::Cmd(cmd) = &plan.tasks[0].step else {
@@ -74,7 +74,7 @@ fn templates_have_the_addresses_of_nodes_and_of_the_endpoint() {
 
 #[test]
 fn templates_have_the_endpoint_that_the_cluster_holds_itself() {
-    let echo = "{name: say, cmd: echo, args: ['{{ .cluster.endpoint.address }} {{ .cluster.endpoint.host }} {{ .cluster.endpoint.port }}']}";
+    let echo = "{name: say, cmd: echo, args: ['{{ .cluster.endpoint.address }} {{ .cluster.endpoint.host }} {{ .cluster.endpoint.port }}']}, {name: up, create: {}}";
     let with_endpoint = |value: &str| {
         format!(
             r#"endpoint: own, kubeadm: "kind: ClusterConfiguration\ncontrolPlaneEndpoint: {value}""#

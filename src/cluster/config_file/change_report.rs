@@ -3,7 +3,8 @@
 use std::cmp::Ordering;
 use std::path::PathBuf;
 
-use joinder_model::event::{ConfigAdaptation, MissingFile};
+use joinder_model::event::{ConfigAdaptation, MissingFile, Product, Substitution};
+use joinder_model::workflow::SelectorTerm;
 use joinder_model::workflow::limits::MAX_PROBLEMS;
 
 /// How a file has become the configuration of a test cluster.
@@ -15,8 +16,10 @@ pub struct ConfigReport {
     /// The other settings that were replaced or left out.
     pub changes: Vec<Change>,
     pub missing_files: Vec<MissingFile>,
-    /// Whether the cluster has its version of Kubernetes from the file.
-    pub has_chosen_version: bool,
+    /// The changes, other than for missing files, after which a run would not test the file.
+    pub substitutions: Vec<Substitution>,
+    /// The products whose versions the cluster has from the file.
+    pub chosen_versions: Vec<Product>,
     pub warnings: Vec<String>,
     /// Those of the warnings that are about something that kubeadm refuses.
     pub refusals: Vec<String>,
@@ -83,10 +86,21 @@ impl ConfigReport {
 
     pub(super) fn warn_of_missing_files(&mut self) {
         for file in self.missing_files.clone() {
-            self.warn(&format!(
-                "{}. A run cannot pass without it",
-                file.describe()
-            ));
+            let problem = Substitution::MissingFile(file).describe();
+            self.warn(&format!("{problem}. A run cannot pass without it"));
+        }
+    }
+
+    /// Records that the file has settings for a `node` that the cluster lacks.
+    pub(super) fn add_unused_node(&mut self, node: &SelectorTerm) {
+        self.add_omission(format!("the settings for {node}"));
+
+        let substitution = Substitution::UnusedNode {
+            file: self.file.display().to_string(),
+            node: node.to_string(),
+        };
+        if !self.substitutions.contains(&substitution) {
+            self.substitutions.push(substitution);
         }
     }
 

@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 
 use super::change_report::ConfigReport;
 use super::document::{
-    ADMISSION_PLUGINS_FLAG, API_SERVER_FLAGS, Document, KUBE_PROXY_CONFIGURATION,
+    ADMISSION_PLUGINS_FLAG, API_SERVER_FLAGS, Document, ETCD_IMAGE_TAG, KUBE_PROXY_CONFIGURATION,
     KUBELET_CONFIGURATION, KUBELET_FLAGS, flag_name, remove_flag_item, setting_name,
 };
 use crate::host_scanner::visit_texts;
@@ -24,10 +24,9 @@ const REPLACED_BY_TEST_SECRET: &str = "the test cluster's";
 const REMOVED_SECRET: &str = "removed";
 
 /// Where images come from. Nodes pull nothing.
-const IMAGE_SETTINGS: [&str; 6] = [
+const IMAGE_SETTINGS: [&str; 5] = [
     "/imageRepository",
     "/etcd/local/imageRepository",
-    "/etcd/local/imageTag",
     "/dns/imageRepository",
     "/dns/imageTag",
     "/nodeRegistration/imagePullPolicy",
@@ -140,10 +139,11 @@ fn adapt_kube_proxy(document: &mut Document, report: &mut ConfigReport) {
     }
 }
 
-/// Removes from a `ClusterConfiguration` its version, and what needs other machines, such as a registry.
+/// Removes from a `ClusterConfiguration` its versions, and what needs other machines, such as a registry.
 fn adapt_cluster(document: &mut Document, report: &mut ConfigReport) {
-    // The node image decides the version.
+    // The node image is chosen by these, and then decides the versions.
     remove_value(&mut document.value, "/kubernetesVersion");
+    remove_value(&mut document.value, ETCD_IMAGE_TAG);
 
     if let Some(flags) = document.flags_mut(API_SERVER_FLAGS)
         && remove_flag_item(flags, ADMISSION_PLUGINS_FLAG, "AlwaysPullImages")
@@ -207,25 +207,25 @@ fn adapt_node(document: &mut Document, report: &mut ConfigReport) {
 fn remove_unusable_kubelet_flags(flags: &mut Vec<Value>, report: &mut ConfigReport) {
     flags.retain(|flag| {
         let name = flag_name(flag);
-        let Some(description) = describe_flag_replacement(name) else {
+        let value = describe_value(&flag["value"]);
+        let Some(description) = describe_flag_replacement(name, &value) else {
             return true;
         };
-        report.add_replacement(name, describe_value(&flag["value"]), description);
+        report.add_replacement(name, value, description);
         false
     });
 }
 
 /// For a flag of the kubelet that must be removed, returns the report's words for what the test cluster has instead.
-/// Returns `None` for a flag that stays.
-fn describe_flag_replacement(name: &str) -> Option<&'static str> {
+/// Returns `None` for a flag that stays, as each one must that a kubelet may refuse.
+fn describe_flag_replacement(name: &str, value: &str) -> Option<&'static str> {
     for (_setting, flag) in KUBELET_MACHINE_SETTINGS {
         if flag == name {
             return Some(REPLACED_BY_CONTAINER_SETTING);
         }
     }
     match name {
-        "pod-infra-container-image" => Some(REPLACED_BY_NODE_IMAGE),
-        "cloud-provider" => Some("no cloud"),
+        "cloud-provider" if value == "external" => Some("no cloud"),
         "cluster-dns" => Some(REPLACED_BY_COREDNS),
         _ => None,
     }

@@ -23,6 +23,7 @@ pub(super) const ENDPOINT: &str = "/controlPlaneEndpoint";
 pub(super) const DISCOVERY_SERVER: &str = "/discovery/bootstrapToken/apiServerEndpoint";
 pub(super) const CONTROLLER_MANAGER_FLAGS: &str = "/controllerManager/extraArgs";
 pub(super) const SCHEDULER_FLAGS: &str = "/scheduler/extraArgs";
+pub(super) const ETCD_IMAGE_TAG: &str = "/etcd/local/imageTag";
 pub(super) const KUBERNETES_VERSION: &str = "/kubernetesVersion";
 pub(super) const INIT_CERTIFICATE_KEY: &str = "/certificateKey";
 pub(super) const JOIN_CERTIFICATE_KEY: &str = "/controlPlane/certificateKey";

@@ -41,10 +41,12 @@ mod tests;
 mod topology_settings;
 mod translate;
 mod value_rule;
+mod versions;
 mod yaml_to_json;
 
 pub use change_report::ConfigReport;
 pub use inline::{find_foreign_hosts, is_path};
 pub use inline_checks::{InlineMistakes, check_inline_documents};
 pub use read::{ConfigFile, Format};
-pub use topology_settings::{ClusterSize, VersionSource};
+pub use topology_settings::ClusterSize;
+pub use versions::VersionSource;

@@ -15,9 +15,10 @@ use super::kind_cluster::version_of_image;
 use super::read::{ConfigFile, Format};
 use crate::kubeadm::api_versions::{FLAG_LISTS, V1BETA3};
 use crate::kubeadm::overrides::CLUSTER_CONFIGURATION;
-use crate::kubeadm::version_rules::VersionRules;
+use crate::kubeadm::version_rules::{VersionError, VersionRules};
 use joinder_containers::image::default_versions::kubernetes_minor;
 use joinder_containers::image::version::VersionRequest;
+use joinder_model::event::Substitution;
 use joinder_model::workflow::ClusterSpec;
 
 static REMOVALS: LazyLock<Vec<Removal>> = LazyLock::new(|| {
@@ -128,7 +129,23 @@ impl ConfigFile {
             .stated_version()
             .is_some_and(|stated| stated.minor == version.minor);
 
-        for message in self.describe_what_version_lacks(version) {
+        let mut messages = Vec::new();
+        for document in &self.documents {
+            messages.extend(describe_removed_settings(document, version));
+        }
+        if let Some(error) = self.find_refusal_of_v1beta3(version) {
+            messages.push(format!(
+                "{error}. The test cluster gets converted documents"
+            ));
+            if is_own_version {
+                let file = self.path.display().to_string();
+                report
+                    .substitutions
+                    .push(Substitution::ConvertedDocuments { file });
+            }
+        }
+
+        for message in messages {
             if is_own_version {
                 report.warn_of_refusal(&message);
             } else {
@@ -137,26 +154,16 @@ impl ConfigFile {
         }
     }
 
-    fn describe_what_version_lacks(&self, version: &Version) -> Vec<String> {
-        let mut messages = Vec::new();
-        for document in &self.documents {
-            messages.extend(describe_removed_settings(document, version));
-        }
-
+    fn find_refusal_of_v1beta3(&self, version: &Version) -> Option<VersionError> {
         let has_v1beta3 = self
             .documents
             .iter()
             .any(|document| document.value["apiVersion"] == V1BETA3);
-        if has_v1beta3
-            && self.format == Format::Kubeadm
-            && let Ok(rules) = VersionRules::for_version(&version.to_string())
-            && let Err(error) = rules.with_config_api("v1beta3")
-        {
-            messages.push(format!(
-                "{error}. The test cluster gets converted documents"
-            ));
+        if !has_v1beta3 || self.format != Format::Kubeadm {
+            return None;
         }
-        messages
+        let rules = VersionRules::for_version(&version.to_string()).ok()?;
+        rules.with_config_api("v1beta3").err()
     }
 
     /// The version of Kubernetes that the file itself names.

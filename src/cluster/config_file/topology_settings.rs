@@ -1,4 +1,4 @@
-//! What a user's file says about the cluster as a whole: its version, its size, its endpoint, its etcd and its versions of IP.
+//! What a user's file says about the cluster as a whole: its size, its endpoint, its etcd and its versions of IP.
 
 use std::num::NonZeroU16;
 
@@ -6,19 +6,17 @@ use super::address_flags::hosts_of_one_node;
 use super::change_report::ConfigReport;
 use super::document::{
     API_SERVER_FLAGS, CONTROLLER_MANAGER_FLAGS, DISCOVERY_SERVER, Document, ENDPOINT,
-    KUBERNETES_VERSION, to_kubeadm_overrides,
+    to_kubeadm_overrides,
 };
 use super::read::{ConfigFile, Format};
-use super::value_rule::is_placeholder;
+use super::versions::VersionSource;
 use crate::host_scanner::WrittenHost;
 use crate::kubeadm::flags_of_one_node::host_of_url;
 use crate::kubeadm::overrides::{
     CLUSTER_CONFIGURATION, INIT_CONFIGURATION, JOIN_CONFIGURATION, KubeadmOverrides,
 };
-use crate::kubeadm::version_rules::VersionRules;
 use crate::node::path::API_PORT;
 use crate::split_endpoint;
-use joinder_containers::image::version::VersionRequest;
 use joinder_model::workflow::file::{Problem, SkippedChecksNote};
 use joinder_model::workflow::limits::MAX_PROBLEMS;
 use joinder_model::workflow::{
@@ -32,13 +30,6 @@ const TOKEN_DISCOVERY_FLAGS: [(&str, &str); 3] = [
     (API_SERVER_FLAGS, "authentication-config"),
     (CONTROLLER_MANAGER_FLAGS, "controllers"),
 ];
-
-/// Whose version of Kubernetes counts if both a workflow and a file name one.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum VersionSource {
-    PreferFile,
-    PreferWorkflow,
-}
 
 /// How many nodes of each role a file asks for.
 #[derive(Clone, Copy, Debug, Default)]
@@ -140,92 +131,8 @@ impl ConfigFile {
         self.documents.iter().any(|document| document.has(pointer))
     }
 
-    /// Gives `spec` the file's node image or version of Kubernetes, unless the workflow's own choice takes precedence.
-    ///
-    /// The first of these counts: the workflow's image, the workflow's version (only with `PreferWorkflow`), the file's
-    /// image, the file's version.
-    fn choose_version(
-        &self,
-        spec: &mut ClusterSpec,
-        source: VersionSource,
-        report: &mut ConfigReport,
-    ) -> Result<(), Problems> {
-        let other_choice = spec.image.as_deref().or(spec.kubernetes.as_deref());
-        let file_version =
-            self.kubernetes_version(other_choice.unwrap_or("joinder's default"), report)?;
-        let file_image = self.stated_cluster.image.as_ref();
-        let Some(file_choice) = file_image.or(file_version.as_ref()) else {
-            return Ok(());
-        };
-
-        let workflow_choice = match source {
-            VersionSource::PreferWorkflow => spec.image.as_ref().or(spec.kubernetes.as_ref()),
-            VersionSource::PreferFile => spec.image.as_ref(),
-        };
-
-        if let Some(workflow_choice) = workflow_choice {
-            report.add_replacement("Kubernetes", file_choice, workflow_choice);
-        } else if let Some(image) = file_image {
-            spec.image = Some(image.clone());
-            spec.kubernetes = None;
-        } else {
-            self.check_version_is_supported(file_choice)?;
-            spec.kubernetes = file_version;
-            report.has_chosen_version = true;
-        }
-        Ok(())
-    }
-
-    /// Returns the file's `kubernetesVersion` in the form `v1.36.3` or `v1.36`. Returns `None` if the file names no
-    /// particular version. The test cluster then gets `fallback`.
-    fn kubernetes_version(
-        &self,
-        fallback: &str,
-        report: &mut ConfigReport,
-    ) -> Result<Option<String>, Problems> {
-        let Some(written) = self.text(CLUSTER_CONFIGURATION, KUBERNETES_VERSION) else {
-            return Ok(None);
-        };
-        let text = without_wildcard_patch(written);
-        if is_placeholder(written) || text.split('.').any(is_wildcard) {
-            report.add_replacement("Kubernetes", written, fallback);
-            return Ok(None);
-        }
-        // kubeadm also accepts a prefix, as in `ci/latest-1.36`.
-        let version = text.rsplit('/').next().unwrap_or(text);
-
-        let is_release_label = version.starts_with("stable") || version.starts_with("latest");
-        if is_release_label {
-            let minor_version = minor_version_of_label(version);
-            if minor_version.is_none() {
-                // A label such as `stable` names no particular version.
-                report.add_replacement("Kubernetes", text, fallback);
-            }
-            return Ok(minor_version);
-        }
-
-        VersionRequest::parse(version).map_err(|_| self.invalid_version_error())?;
-        Ok(Some(format!("v{}", version.trim_start_matches('v'))))
-    }
-
-    fn check_version_is_supported(&self, version: &str) -> Result<(), Problems> {
-        let request = VersionRequest::parse(version).map_err(|_| self.invalid_version_error())?;
-        if let Err(error) = VersionRules::for_version(&request.oldest_release()) {
-            let problem = self.problem_at(KUBERNETES_VERSION, &error.to_string());
-            let help =
-                "to test the file with a newer version, change this, or add --kubernetes VERSION";
-            return Err(self.error(problem.with_help(help)));
-        }
-        Ok(())
-    }
-
-    fn invalid_version_error(&self) -> Problems {
-        let problem = self.problem_at(KUBERNETES_VERSION, "this is not a version of Kubernetes");
-        self.error(problem.with_help("write it as in v1.36.3"))
-    }
-
     /// Returns a problem that points at a setting of the `ClusterConfiguration`, if the file has that setting.
-    fn problem_at(&self, pointer: &str, message: &str) -> Problem {
+    pub(super) fn problem_at(&self, pointer: &str, message: &str) -> Problem {
         match self.document_with_text(CLUSTER_CONFIGURATION, pointer) {
             Some(document) => Problem::at(document.position(pointer), message),
             None => Problem::without_position(message),
@@ -341,11 +248,12 @@ impl ConfigFile {
     /// Gives `spec` the file's numbers of nodes, unless the workflow says how many control planes there are.
     fn choose_size(&self, spec: &mut ClusterSpec, report: &mut ConfigReport) {
         let size_in_file = self.size(spec.endpoint);
-        let chosen_control_planes = spec.control_planes.unwrap_or(size_in_file.control_planes);
+        let mut chosen_control_planes = spec.control_planes.unwrap_or(size_in_file.control_planes);
 
         let is_size_unset = spec.control_planes.is_none() && spec.workers == 0;
-        if is_size_unset {
-            spec.workers = size_in_file.workers;
+        if is_size_unset || spec.all_config_nodes {
+            chosen_control_planes = chosen_control_planes.max(size_in_file.control_planes);
+            spec.workers = spec.workers.max(size_in_file.workers);
         }
         spec.control_planes = Some(chosen_control_planes);
 
@@ -473,25 +381,6 @@ fn affects_token_discovery(document: &Document) -> bool {
     let usages = document.items("/bootstrapTokens/0/usages");
     let lacks_signing = !usages.is_empty() && !usages.contains(&"signing".into());
     has_flag || lacks_signing
-}
-
-/// Returns `v1.36` for `stable-1.36`, and `None` for `stable` or `stable-1`.
-fn minor_version_of_label(label: &str) -> Option<String> {
-    let (_channel, version) = label.split_once('-')?;
-    version.contains('.').then(|| format!("v{version}"))
-}
-
-/// People write `v1.31.x` for any patch release of `v1.31`.
-fn without_wildcard_patch(version: &str) -> &str {
-    match version.rsplit_once('.') {
-        Some((minor, patch)) if minor.contains('.') && is_wildcard(patch) => minor,
-        _ => version,
-    }
-}
-
-/// Whether this part of a version is a letter in place of a number, as in `v1.X.Y`.
-fn is_wildcard(part: &str) -> bool {
-    matches!(part.to_lowercase().as_str(), "x" | "xx" | "y" | "z")
 }
 
 fn is_custom_port(port: Option<NonZeroU16>) -> bool {

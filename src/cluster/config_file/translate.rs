@@ -102,7 +102,7 @@ impl ConfigFile {
     }
 
     /// Returns the documents, each with the nodes that get it. A document for a node that the cluster does not have is
-    /// left out with a warning.
+    /// left out.
     fn documents_for_nodes(&self, topology: &Topology, report: &mut ConfigReport) -> Vec<Document> {
         let mut documents = self.documents.clone();
         // kubeadm's `JoinConfiguration`s do not say which node they are for. The tool kind has them in its nodes'
@@ -115,12 +115,7 @@ impl ConfigFile {
         let mut usable = Vec::new();
         for document in documents {
             match &document.node_selector {
-                Some(node) if is_missing_node(topology, node) => {
-                    report.add_omission(format!("the settings for {node}"));
-                    report.warn(&format!(
-                        "the settings for {node} are not used: the cluster has no such node. `joinder create cluster --config` creates the file's own nodes"
-                    ));
-                }
+                Some(node) if is_missing_node(topology, node) => report.add_unused_node(node),
                 _ => usable.push(document),
             }
         }
@@ -142,6 +137,10 @@ impl ConfigFile {
         let uses_image_of_file = spec.image == self.stated_cluster.image;
         if uses_image_of_file && spec.versions.is_empty() {
             spec.versions.clone_from(&self.stated_cluster.versions);
+            let nodes = spec.versions.iter().flat_map(|version| &version.nodes.0);
+            for node in nodes.filter(|node| is_missing_node(topology, node)) {
+                report.add_unused_node(node);
+            }
             spec.versions
                 .retain(|version| selects_any_node(topology, &version.nodes));
         }

@@ -9,14 +9,15 @@ use crate::explore::ExploreError;
 use crate::pods::PodsError;
 use crate::qualify::{DiffError, QualifyError};
 use crate::runner::{
-    CaseResult, InconclusivePolicy, LoadError, ResultCode, RunError, SetupError, TooManyRounds,
-    decide_exit_code,
+    CaseResult, InconclusivePolicy, LoadError, ResultCode, RunError, SetupError, SubstitutionError,
+    TooManyRounds, decide_exit_code,
 };
 use joinder_cluster::agent_client::AgentError;
 use joinder_cluster::node::NodeError;
 use joinder_cluster::{CreateError, ForkError, InventoryError, KubeconfigError, SelectError};
 use joinder_containers::engine::EngineError;
 use joinder_containers::image::ImageError;
+use joinder_model::event::Substitution;
 use joinder_model::record::RecordError;
 use joinder_system::signal::CaughtSignal;
 use joinder_system::wait::WaitError;
@@ -173,6 +174,9 @@ fn classify(error: &anyhow::Error) -> Exit {
     if let Some(setup_error) = error.downcast_ref::<SetupError>() {
         return classify_setup_error(setup_error);
     }
+    if let Some(substitution_error) = error.downcast_ref::<SubstitutionError>() {
+        return classify_substitution_error(substitution_error);
+    }
     if let Some(explore_error) = error.downcast_ref::<ExploreError>() {
         return classify_explore_error(explore_error);
     }
@@ -215,9 +219,10 @@ fn classify_run_error(error: &RunError) -> Exit {
 
 fn classify_setup_error(error: &SetupError) -> Exit {
     match error {
-        SetupError::WrongUpgradeImage { .. }
-        | SetupError::WrongImageForCase { .. }
-        | SetupError::KubernetesProgramForEtcd { .. } => Exit::BadCommandLine,
+        SetupError::WrongUpgradeImage { .. } | SetupError::KubernetesProgramForEtcd { .. } => {
+            Exit::BadCommandLine
+        }
+        SetupError::Substitution(cause) => classify_substitution_error(cause),
         SetupError::Pods(cause) => classify_pods_error(cause),
         SetupError::Artifacts(_)
         | SetupError::Cluster(_)
@@ -231,6 +236,16 @@ fn classify_setup_error(error: &SetupError) -> Exit {
         | SetupError::DirectoryAsProgram { .. }
         | SetupError::NotLinuxProgram { .. } => Exit::BadEnvironment,
         SetupError::KubeadmDocuments { .. } => Exit::Unexpected,
+    }
+}
+
+fn classify_substitution_error(error: &SubstitutionError) -> Exit {
+    match error.0.first() {
+        Some(Substitution::UnavailableVersion { .. } | Substitution::UnknownNewestPatch { .. }) => {
+            Exit::BadEnvironment
+        }
+        Some(Substitution::ConvertedDocuments { .. }) => Exit::BadFile,
+        _ => Exit::BadCommandLine,
     }
 }
 

@@ -27,11 +27,12 @@ use crate::explore::{
 use crate::pods::{JobRequest, RunIdentity, collect_into_folder};
 use crate::runner::{
     ARTIFACTS_ROOT, ClusterOptions, Conclusion, ConnectedEngine, Executor, LoadError,
-    LocalExecutor, check_replaced_programs, describe_node_image, find_example, load_workflows,
+    LocalExecutor, SubstitutionError, check_replaced_programs, describe_node_image, find_example,
+    load_workflows, refuse_substitutions,
 };
 use crate::split::{MAX_PARTS, Part};
 use joinder_containers::image::{ImageProvider, default_versions};
-use joinder_model::event::MissingFile;
+use joinder_model::event::Substitution;
 use joinder_model::workflow::{CaseFilter, DurationSpec};
 use joinder_system::random;
 use joinder_system::wait::set_patience_factor;
@@ -145,7 +146,8 @@ pub(super) async fn explore(args: &ExploreArgs) -> CommandResult {
         return Err(UsageError(message.to_owned()).into());
     }
     stderr::warn_each(&preview.explored.main_task().describe_omitted_checks());
-    check_config_is_complete(&preview.explored.plan)?;
+    refuse_substitutions(&preview.explored.plan, &cluster, None)?;
+    refuse_missing_files(&preview.explored.plan)?;
     if matches!(placement, Placement::StartsPods) {
         return explore_on_pods(args, preview, &cluster).await;
     }
@@ -157,13 +159,13 @@ pub(super) async fn explore(args: &ExploreArgs) -> CommandResult {
 }
 
 /// A search without some of the user's settings could only end inconclusive, and takes too long for that.
-fn check_config_is_complete(plan: &Plan) -> Result<(), UsageError> {
+fn refuse_missing_files(plan: &Plan) -> Result<(), SubstitutionError> {
     let files = plan.config.iter().flat_map(|report| &report.missing_files);
-    let problems: Vec<String> = files.map(MissingFile::describe).collect();
-    if problems.is_empty() {
+    let substitutions: Vec<_> = files.cloned().map(Substitution::MissingFile).collect();
+    if substitutions.is_empty() {
         return Ok(());
     }
-    Err(UsageError(problems.join("\n")))
+    Err(SubstitutionError(substitutions))
 }
 
 /// The text of `--dry-run`: the explored workflow, and what `--deep` and `--against` add to the search.

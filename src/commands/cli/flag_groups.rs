@@ -35,6 +35,7 @@ const GROUPS: [(&str, &[&str]); 5] = [
         &[
             "name",
             "config",
+            "ignore-extra-nodes",
             "endpoint",
             "ip-family",
             "etcd-on",

@@ -150,18 +150,5 @@ pub(super) fn warn_of_flags_without_effect(args: &RunArgs, plans: &[&Plan]) {
                 "{file} runs one round at a time in spite of --jobs: it is in kinder's language, and names its clusters itself"
             ));
         }
-        if installs_release(plan) {
-            warn_of_programs_replaced_by_upgrade(&options, file);
-        }
-    }
-}
-
-fn warn_of_programs_replaced_by_upgrade(options: &ClusterOptions, file: &str) {
-    // Whether kubeadm stays depends on its version, which the step finds out.
-    let programs = options.replaced_programs();
-    for (name, _path) in programs.filter(|(name, _path)| *name != "kubeadm") {
-        stderr::warn(format!(
-            "the upgrade in {file} installs the {name} of its node image, not that of --{name}; name your own image with --upgrade-image"
-        ));
     }
 }

@@ -8,6 +8,7 @@ use super::kept_cluster::plan_cluster_without_workflow;
 use super::{CommandResult, Exit, Failure, stderr, stdout};
 use crate::runner::{ClusterOptions, WorkflowFile, base_plan_options, load_workflows};
 use joinder_cluster::config_file::{ConfigReport, Format};
+use joinder_cluster::node::Role;
 use joinder_model::event::MissingFile;
 use joinder_model::text::make_printable;
 use joinder_model::text::style::count_of;
@@ -121,7 +122,10 @@ fn lint_config_file(path: &Path) -> CommandResult {
     let (example, limit) = if plan.topology.network.endpoint == Endpoint::None {
         let limit =
             " for one control-plane node, because kubeadm joins no other without an endpoint";
-        ("join/single", limit)
+        match plan.topology.count_nodes(Role::Worker) {
+            0 => ("join/single", limit),
+            _ => ("join/untimed --var controlPlanes=1", limit),
+        }
     } else {
         ("join/untimed", "")
     };

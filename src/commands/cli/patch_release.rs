@@ -6,11 +6,13 @@ use joinder_containers::image::version::VersionRequest;
 use joinder_containers::image::{
     ImageError, ImageProvider, PublishedImages, newest_release, node_versions,
 };
+use joinder_model::event::Substitution;
 use joinder_system::wait::timeout;
 use semver::Version;
 
 use super::signals::open_engine_client;
 use super::{Exit, Failure, Signals, UsageError, stderr};
+use crate::runner::SubstitutionError;
 
 /// For a question to the release server whose answer can only lead to a warning.
 const ADVICE_TIMEOUT: Duration = Duration::from_secs(5);
@@ -39,6 +41,8 @@ pub(super) struct SideVersion<'a> {
     pub(super) runs_here: bool,
     /// If so, the release server is only asked for a version that has no image.
     pub(super) is_offline: bool,
+    /// Whether the command makes no claim about the newest patch release, so that any other will do if that is unknown.
+    pub(super) accepts_any_patch: bool,
 }
 
 impl SideVersion<'_> {
@@ -131,6 +135,14 @@ impl SideVersion<'_> {
                 let Some(version) = self.find_available().await? else {
                     return Err(error.into());
                 };
+                if !self.accepts_any_patch {
+                    let substitution = Substitution::UnknownNewestPatch {
+                        minor: self.given.to_owned(),
+                        available: format!("v{version}"),
+                        reason: error.to_string(),
+                    };
+                    return Err(SubstitutionError::from(substitution).into());
+                }
                 stderr::warn(format!(
                     "v{version} may not be the newest patch release of {}: {error}",
                     self.given

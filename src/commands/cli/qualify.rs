@@ -18,8 +18,9 @@ use super::stdout::Printout;
 use super::{CommandResult, Exit, Failure, OutputFormat, Signals, doctor, stderr, stdout};
 use crate::pods::{JobRequest, RunIdentity, collect_into_folder};
 use crate::qualify::{
-    self, Comparison, ComparisonFolder, Exemption, Gap, ImagePair, KnownLosses, Page,
-    RoundReceiver, RoundRunner, ScenarioId, Side, Test, VersionPair, has_tests_to_run, next_round,
+    self, Comparison, ComparisonFolder, Exemption, Gap, ImagePair, KnownLosses, LeftOutTests, Page,
+    RoundReceiver, RoundRunner, ScenarioId, Side, Test, TestList, VersionPair, has_tests_to_run,
+    next_round,
 };
 use crate::runner::{ChildExecutor, Conclusion};
 use joinder_containers::engine::EngineInfo;
@@ -42,16 +43,19 @@ pub(super) async fn qualify(args: &QualifyArgs) -> CommandResult {
     let versions = exact_versions
         .as_ref()
         .map(|[new, old]| VersionPair { new, old });
-    let tests = args.load_tests(versions, &placement)?;
+    let TestList { tests, left_out } = args.load_tests(versions, &placement)?;
     let Some(versions) = versions.filter(|_| !args.list) else {
+        name_left_out_tests(&left_out);
         return list_tests(&tests, args.list_format());
     };
 
     args.quick.check(versions)?;
     let mut comparison = new_comparison(args, versions, tests, &placement)?;
+    comparison.left_out = left_out;
     if !args.merge.is_empty() {
         return print_merged_page(args, comparison);
     }
+    name_left_out_tests(&comparison.left_out);
 
     let folder = prepare_folder(args, &placement, versions.new)?;
     if let Some(id) = &args.quick.scenario {
@@ -89,6 +93,12 @@ fn prepare_folder(
     // Start with the results that the user's machine already has, so that those tests are not repeated.
     outbox.continue_ledger()?;
     Ok(ComparisonFolder::new(outbox.artifacts()))
+}
+
+fn name_left_out_tests(left_out: &LeftOutTests) {
+    for sentence in left_out.describe() {
+        stderr::print(&sentence);
+    }
 }
 
 fn list_tests(tests: &[Test], format: OutputFormat) -> CommandResult {

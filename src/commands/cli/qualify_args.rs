@@ -12,7 +12,7 @@ use super::args::{CountAs, inconclusive_policy};
 use super::placement::{Placement, PlacementArgs, is_stream};
 use super::qualify_kubeadm::QuickArgs;
 use super::{Exit, Failure, OutputFormat, UsageError};
-use crate::qualify::{self, Candidate, ComparisonFolder, Test, VersionPair};
+use crate::qualify::{self, Candidate, ComparisonFolder, TestList, VersionPair};
 use crate::runner::{ClusterOptions, Conclusion, check_program_files, decide_exit_code};
 use joinder_model::workflow::DurationSpec;
 
@@ -151,13 +151,20 @@ impl QualifyArgs {
         &self,
         versions: Option<VersionPair<'_>>,
         role: &Placement,
-    ) -> Result<Vec<Test>, Failure> {
+    ) -> Result<TestList, Failure> {
         let durations = self.placement.load_durations_of_qualification()?;
         if self.quick.quick {
-            return self.quick.load_tests(&self.cluster, &durations);
+            let tests = self.quick.load_tests(&self.cluster, &durations)?;
+            return Ok(TestList {
+                tests,
+                ..TestList::default()
+            });
         }
 
-        let mut tests = qualify::load_tests(versions, &self.cluster, &durations)?;
+        let TestList {
+            mut tests,
+            left_out,
+        } = qualify::load_tests(versions, &self.cluster, &durations)?;
 
         let is_work_divided = !matches!(role, Placement::Here) || self.placement.asks_for_jobs();
         if is_work_divided {
@@ -169,7 +176,7 @@ impl QualifyArgs {
         if let Some(part) = role.part() {
             tests = qualify::select_part(&tests, part);
         }
-        Ok(tests)
+        Ok(TestList { tests, left_out })
     }
 
     pub(super) fn folder(&self, new_version: &Version) -> ComparisonFolder {

@@ -99,6 +99,7 @@ impl<'a> VersionChooser<'a> {
             other_than: other_side.filter(|_| !self.args.has_own_build()),
             runs_here: !matches!(self.placement, Placement::StartsPods),
             is_offline: self.args.cluster.is_offline(),
+            accepts_any_patch: self.args.quick.quick || self.args.list,
         }
     }
 
@@ -159,7 +160,7 @@ impl<'a> VersionChooser<'a> {
             return Ok(of_old_side.iter().all(|version| version == new));
         };
         let versions = VersionPair { new, old: &old };
-        let tests = self.args.load_tests(Some(versions), self.placement)?;
+        let tests = self.args.load_tests(Some(versions), self.placement)?.tests;
         let [new, old] = self.args.candidates(versions);
 
         let mut comparison = Comparison::new(new, old, tests);

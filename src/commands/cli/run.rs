@@ -25,7 +25,7 @@ use crate::runner::{
     ConnectedEngine, EndedRun, ExtraJob, FailedCases, FolderLayout, LATEST_LINK, LoadError,
     Recording, RoundOptions, Run, RunError, RunFolder, RunOptions, RunSpec, RunSummary,
     ScheduledCase, SeededCase, check_replaced_programs, is_kinder_workflow, load_workflows,
-    renumber, schedule_rounds,
+    refuse_substitutions, renumber, schedule_rounds,
 };
 use joinder_model::event::ENFORCE_FLAG;
 use joinder_model::ledger::comparison::Comparison;
@@ -105,6 +105,9 @@ pub(super) async fn run(given: &RunArgs, style: OutputStyle) -> CommandResult {
         &options.cluster,
         &plans_of(&cases),
     )?;
+    for plan in plans_of(&cases) {
+        refuse_substitutions(plan, &options.cluster, None)?;
+    }
     warn_of_flags_without_effect(args, &plans);
     if options.cluster.enforcement.is_on() {
         check_each_plan_has_cluster(&plans)?;

@@ -8,6 +8,7 @@ use super::candidate::{Candidate, Candidates, Side, reclassify_known_bugs};
 use super::known_losses::KnownLosses;
 use super::kubeadm_diff::{DiffReport, Gate, steps_path};
 use super::kubeadm_result::{Exemption, Gap, Identity, KubeadmResult};
+use super::left_out::LeftOutTests;
 use super::results::{TestResults, failure_reasons};
 use super::test_definition::{Compared, Test};
 use super::test_list::{is_added_after, predates_kubeadm_diff, shows_full_qualification};
@@ -37,6 +38,7 @@ pub(crate) struct Comparison {
     /// Whether other processes have the remaining tests.
     pub(crate) is_part: bool,
     pub(crate) is_quick: bool,
+    pub(crate) left_out: LeftOutTests,
     /// Tests that the ledger need not have, because they are newer than the joinder that wrote it.
     pub(super) newer_tests: Vec<Test>,
 }
@@ -57,6 +59,7 @@ impl Comparison {
             known_losses: KnownLosses::default(),
             is_part: false,
             is_quick: false,
+            left_out: LeftOutTests::default(),
             newer_tests: Vec::new(),
         }
     }

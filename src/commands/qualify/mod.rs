@@ -8,6 +8,7 @@ mod images;
 mod known_losses;
 mod kubeadm_diff;
 mod kubeadm_result;
+mod left_out;
 mod next_round;
 mod on_pods;
 mod page;
@@ -31,6 +32,7 @@ pub(crate) use kubeadm_diff::{
     KubeadmBuild, OLDEST_COMPARED_MINOR, ScenarioId,
 };
 pub(crate) use kubeadm_result::{Exemption, Gap, KubeadmResult};
+pub(crate) use left_out::LeftOutTests;
 pub(crate) use next_round::{has_tests_to_run, next_round};
 pub(crate) use on_pods::RoundReceiver;
 pub(crate) use page::Page;
@@ -38,5 +40,5 @@ pub(crate) use round_runner::RoundRunner;
 pub(crate) use split::{expected_time, limit_timed_rounds, select_part};
 pub(crate) use test_definition::Test;
 pub(crate) use test_list::{
-    VersionPair, largest_cluster, load_quick_tests, load_tests, shows_full_qualification,
+    TestList, VersionPair, largest_cluster, load_quick_tests, load_tests, shows_full_qualification,
 };

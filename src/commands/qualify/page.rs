@@ -11,7 +11,6 @@ use super::page_limits::Limits;
 use super::performance::Performance;
 use super::results::{RoundFailure, find_loss};
 use super::test_definition::Test;
-use super::test_list::rules_out_upgrades;
 use crate::runner::Conclusion;
 use joinder_model::event::upstream::kubeadm::warn_of_untested_version;
 use joinder_model::ledger::statistics::RoundOutcome;
@@ -489,10 +488,6 @@ impl<'a> PageWriter<'a> {
             .collect();
         for warning in untested {
             let _ = writeln!(text, "\nWarning: {warning}");
-        }
-        let cluster = &self.comparison.candidate(Side::New).cluster;
-        if rules_out_upgrades(cluster) && !self.comparison.is_quick {
-            text += "\nWarning: tests with an upgrade are left out, because it installs the binaries of a node image. They run with `--image`.\n";
         }
         let missing = self.count_tests_of_missing_parts();
         if missing > 0 {

@@ -84,6 +84,11 @@ impl<'a> Limits<'a> {
             (false, _) => vec![ONLY_KNOWN_FAULTS],
         };
         sentences.extend(comparison.kubeadm.report().map(|_| NOT_COMPARED));
-        format!("\n## Not tested\n\n{}\n", sentences.join(" "))
+
+        let mut text = format!("\n## Not tested\n\n{}\n", sentences.join(" "));
+        for sentence in comparison.left_out.describe() {
+            let _ = writeln!(text, "\n{}", escape_markdown(&sentence));
+        }
+        text
     }
 }

@@ -108,7 +108,8 @@ mod tests {
             &ClusterOptions::default(),
             &Durations::load_for_qualification(&[]).unwrap(),
         )
-        .unwrap();
+        .unwrap()
+        .tests;
         limit_timed_rounds(&mut tests);
         (0..count)
             .map(|index| select_part(&tests, Part { index, count }))

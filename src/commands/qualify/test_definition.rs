@@ -95,6 +95,8 @@ impl Test {
             cluster.upgrade_image = None;
         }
         cluster.fast_upgrades = self.shortens_upgrades;
+        // One test joins all nodes of the file.
+        cluster.ignore_extra_nodes = cluster.config.is_some();
 
         RunSpec {
             workflow: self.workflow.clone().into(),

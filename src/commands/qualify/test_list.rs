@@ -6,6 +6,7 @@ use std::path::PathBuf;
 use semver::Version;
 
 use super::kubeadm_diff::OLDEST_COMPARED_MINOR;
+use super::left_out::{Exclusion, LeftOutTests};
 use super::test_definition::{Compared, Test};
 use super::timing::MAX_TIMED_ROUNDS;
 use crate::runner::{
@@ -17,12 +18,13 @@ use joinder_cluster::node::Role;
 use joinder_model::ledger::file::LedgerEntry;
 use joinder_tasks::plan::{Plan, Step, VERSION_VAR};
 
-use Setup::{EachVersion, OldToNew, OpenBug};
+use Setup::{EachVersion, OldToNew, OpenBug, WithConfig};
 
 /// The built-in workflows that run, ordered by what they find per minute, each with the first version of joinder that ran it. The
 /// times of the first one are compared.
 const TESTS: &[(&str, Setup, JoinderVersion)] = &[
     ("join/parallel", EachVersion, V0_2),
+    (ALL_NODES_TEST, WithConfig, V0_9),
     // Cluster lifecycles run most of kubeadm's code.
     ("lifecycle/unusual", EachVersion, V0_4),
     ("lifecycle/bare", EachVersion, V0_4),
@@ -91,6 +93,8 @@ const TESTS: &[(&str, Setup, JoinderVersion)] = &[
 ];
 /// The only workflow of `--quick`.
 const QUICK_TEST: &str = "lifecycle/unusual";
+/// Joins all nodes of `--config`. The other tests have the nodes that they need.
+const ALL_NODES_TEST: &str = "join/untimed";
 /// Tests the kubelet's part of an upgrade, so it takes no shortcuts.
 const PLAIN_UPGRADE_TEST: &str = "lifecycle/upgrade";
 /// The workflow whose times are compared.
@@ -102,6 +106,7 @@ const OLDEST_MINOR_OF_V0_4: u64 = 32;
 type JoinderVersion = (u64, u64);
 const V0_2: JoinderVersion = (0, 2);
 const V0_4: JoinderVersion = (0, 4);
+const V0_9: JoinderVersion = (0, 9);
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Setup {
@@ -110,6 +115,8 @@ enum Setup {
     OldToNew,
     /// Like `EachVersion`, for the minor versions that its `knownBad` lists. With others, the bug would be an unexplained failure.
     OpenBug,
+    /// Like `EachVersion`, but only with `--config`.
+    WithConfig,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -134,6 +141,12 @@ impl VersionPair<'_> {
     }
 }
 
+#[derive(Default)]
+pub(crate) struct TestList {
+    pub(crate) tests: Vec<Test>,
+    pub(crate) left_out: LeftOutTests,
+}
+
 /// Lists the tests of a comparison: one for each set of matrix values of each workflow in [`TESTS`].
 ///
 /// `versions` decide which tests apply. They are not needed to print the list.
@@ -141,37 +154,41 @@ pub(crate) fn load_tests(
     versions: Option<VersionPair<'_>>,
     cluster: &ClusterOptions,
     durations: &Durations,
-) -> Result<Vec<Test>, LoadError> {
+) -> Result<TestList, LoadError> {
     // One workflow is enough to report a mistake in the options before anything starts.
     load_workflows(&[TIMED_TEST.into()], &cluster.plan_options(&[])?)?;
 
-    let mut tests = Vec::new();
+    let mut list = TestList::default();
     for (file, &(_, setup, since)) in load_test_workflows()?.iter().zip(TESTS) {
+        if setup == WithConfig && cluster.config.is_none() {
+            continue;
+        }
         for plan in &file.contents.plans {
-            if versions.is_some_and(|versions| !applies_to(versions, plan, setup, since)) {
-                continue;
+            let mut test = test_from_plan(file, plan, versions, durations);
+            if setup == OldToNew {
+                test = from_old_to_new(test, plan, versions);
             }
-            let test = test_from_plan(file, plan, versions, durations);
-            tests.push(match setup {
-                OldToNew => from_old_to_new(test, plan, versions),
-                EachVersion | OpenBug => test,
-            });
+
+            let exclusion =
+                versions.and_then(|versions| exclude_for_versions(versions, plan, setup, since));
+            match exclusion.or_else(|| exclude_for_binaries(&test, cluster)) {
+                Some(reason) => list.left_out.add(test.name(), reason),
+                None => list.tests.push(test),
+            }
         }
     }
 
     // Without versions, the two setups of one workflow have the same name.
     let mut names = BTreeSet::new();
-    tests.retain(|test| names.insert(test.name()));
-
-    if rules_out_upgrades(cluster) {
-        tests.retain(|test| !test.has_upgrade_step && !test.upgrades_old_to_new);
-    }
-    Ok(tests)
+    list.tests.retain(|test| names.insert(test.name()));
+    Ok(list)
 }
 
 /// An upgrade keeps the user's kubeadm, but installs the kubelet and the etcd of a node image.
-pub(super) fn rules_out_upgrades(cluster: &ClusterOptions) -> bool {
-    cluster.kubelet.is_some() || cluster.etcd.is_some()
+fn exclude_for_binaries(test: &Test, cluster: &ClusterOptions) -> Option<Exclusion> {
+    let upgrades = test.has_upgrade_step || test.upgrades_old_to_new;
+    let has_binary = cluster.kubelet.is_some() || cluster.etcd.is_some();
+    (upgrades && has_binary).then_some(Exclusion::UpgradeReplacesBinary)
 }
 
 pub(crate) fn load_quick_tests(
@@ -208,22 +225,26 @@ pub(super) fn predates_kubeadm_diff(joinder: &str) -> bool {
     Version::parse(joinder).is_ok_and(|version| (version.major, version.minor) < V0_4)
 }
 
-fn applies_to(versions: VersionPair<'_>, plan: &Plan, setup: Setup, since: JoinderVersion) -> bool {
-    if since >= V0_4 && versions.new.min(versions.old).minor < OLDEST_MINOR_OF_V0_4 {
-        return false;
+fn exclude_for_versions(
+    versions: VersionPair<'_>,
+    plan: &Plan,
+    setup: Setup,
+    since: JoinderVersion,
+) -> Option<Exclusion> {
+    if since == V0_4 && versions.new.min(versions.old).minor < OLDEST_MINOR_OF_V0_4 {
+        return Some(Exclusion::NeedsMinor(OLDEST_MINOR_OF_V0_4));
     }
-    let can_run = |version: &Version| {
-        plan.check_supported_by(&format!("v{version}"), None)
-            .is_ok()
-    };
-    if !can_run(versions.old) || !can_run(versions.new) {
-        return false;
+    for version in [versions.old, versions.new] {
+        if let Err(error) = plan.check_supported_by(&format!("v{version}"), None) {
+            return Some(Exclusion::Unsupported(error.to_string()));
+        }
     }
 
+    let is_bug_known = lists_minor(plan, versions.new) && lists_minor(plan, versions.old);
     match setup {
-        EachVersion => true,
-        OldToNew => versions.allows_upgrade(),
-        OpenBug => lists_minor(plan, versions.new) && lists_minor(plan, versions.old),
+        OldToNew if !versions.allows_upgrade() => Some(Exclusion::NoUpgradePath),
+        OpenBug if !is_bug_known => Some(Exclusion::BugNotKnown),
+        _ => None,
     }
 }
 
@@ -341,7 +362,10 @@ mod tests {
         };
 
         let mut targets = Vec::new();
-        for test in load_tests(Some(versions), &cluster, &Durations::default()).expect("valid") {
+        for test in load_tests(Some(versions), &cluster, &Durations::default())
+            .expect("valid")
+            .tests
+        {
             let spec = test.describe_run("v1.37.9", cluster.clone());
             for task in &spec.plan().expect("valid").tasks {
                 if let Step::Upgrade(upgrade) = &task.step
@@ -368,7 +392,10 @@ mod tests {
         for minor in [31, 38] {
             let (new, old) = (&Version::new(1, minor, 9), &Version::new(1, minor - 1, 9));
             let versions = Some(VersionPair { new, old });
-            for test in load_tests(versions, &cluster, &Durations::default()).expect("valid") {
+            for test in load_tests(versions, &cluster, &Durations::default())
+                .expect("valid")
+                .tests
+            {
                 let new_initial = if test.upgrades_old_to_new { old } else { new };
                 for initial in [old, new_initial] {
                     let spec = test.describe_run(&format!("v{initial}"), cluster.clone());
@@ -401,7 +428,8 @@ mod tests {
                 &ClusterOptions::default(),
                 &Durations::default(),
             )
-            .expect("valid");
+            .expect("valid")
+            .tests;
 
             let test = tests
                 .iter()
@@ -432,7 +460,9 @@ mod tests {
                 kubeadm: Some("kubeadm".into()),
                 ..ClusterOptions::default()
             };
-            let tests = load_tests(Some(versions), &cluster, &Durations::default()).expect("valid");
+            let tests = load_tests(Some(versions), &cluster, &Durations::default())
+                .expect("valid")
+                .tests;
             tests.iter().any(|test| test.workflow == workflow)
         };
 

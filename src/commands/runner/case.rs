@@ -5,9 +5,10 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
 use super::case_diagnostics::save_diagnostics;
-use super::images::{has_version_from_config_file, version_begins_with};
+use super::conditions::check_task_condition;
 use super::judge::{CaseFacts, CaseResult, CustomPrograms, LiveJudge};
 use super::pause::{PausePrompt, pause};
+use super::substitutions::list_differing_versions;
 use super::task::{self, TaskResult, stop_for_cleanup};
 use super::watched_cluster::WatchContext;
 use joinder_model::event::{Event, ExpectationKey, Outcome, PauseChoice};
@@ -103,37 +104,26 @@ async fn run_and_clean_up(sequence: TaskSequence<'_>, context: &mut CaseContext)
     }
 }
 
-/// An image that is named takes precedence over any version, also over one in the name of the case.
+/// `--image` takes precedence over the versions in a workflow.
 fn warn_if_image_has_other_version(plan: &Plan, context: &CaseContext) {
-    if let Some(named) = &plan.cluster.kubernetes
-        && let Some(image) = &context.images.used
-        && !has_version_from_config_file(plan)
-        && !version_begins_with(&image.kubernetes, named)
-    {
+    let Some(image) = &context.images.used else {
+        return;
+    };
+    for (product, named, actual) in list_differing_versions(plan, image) {
         context.events.warn(format!(
-            "this tests Kubernetes {}, not {named}, because the image {} has that version",
-            image.kubernetes, image.name
+            "this tests {} {actual}, not {named}, because the image {} has that version",
+            product.as_str(),
+            image.name
         ));
     }
 }
 
 /// Publishes how the cluster differs from the user's configuration file.
 fn record_config_adaptation(plan: &Plan, context: &CaseContext) {
-    let Some(report) = plan.config.as_ref().filter(|_| plan.creates_nodes()) else {
-        return;
-    };
-
-    let mut adaptation = Box::new(report.to_record());
-    // Only the search for an image shows that the file's patch version is not available.
-    if report.has_chosen_version
-        && let Some(named) = &plan.cluster.kubernetes
-        && let Some(image) = &context.images.used
-        && !version_begins_with(&image.kubernetes, named)
-    {
-        adaptation.settings.push("Kubernetes".to_owned());
+    if let Some(report) = plan.config.as_ref().filter(|_| plan.creates_nodes()) {
+        let adaptation = Box::new(report.to_record());
+        context.events.publish(Event::ConfigAdapted { adaptation });
     }
-
-    context.events.publish(Event::ConfigAdapted { adaptation });
 }
 
 /// What the tasks of a case have left behind.
@@ -332,7 +322,7 @@ impl TaskSequence<'_> {
         self.judge.tasks_stop().soft.is_cancelled()
     }
 
-    async fn read_back(&self, occasion: ReadBack, context: &CaseContext) {
+    async fn read_back(&self, occasion: ReadBack<'_>, context: &CaseContext) {
         Box::pin(probe_writes(self.prober(context), occasion)).await;
     }
 
@@ -377,7 +367,9 @@ impl TaskSequence<'_> {
             self.read_back(ReadBack::BeforeLoss { limit }, context)
                 .await;
         } else if task.may_cause_outage() {
-            self.read_back(ReadBack::BeforeOutage, context).await;
+            let task = &task.name;
+            self.read_back(ReadBack::BeforeOutage { task }, context)
+                .await;
         }
 
         // Boxed, because the steps' futures are nested almost as deeply as the compiler allows.
@@ -411,7 +403,7 @@ impl TaskSequence<'_> {
         {
             return Some(format!("{name:?} has not failed"));
         }
-        task::unmet_condition(task, context)
+        check_task_condition(task, context)
     }
 
     fn has_step_failed(&self, task_name: &str) -> bool {

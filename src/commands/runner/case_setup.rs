@@ -10,7 +10,7 @@ use tokio::sync::Mutex;
 
 use super::cluster_options::ClusterOptions;
 use super::frontend::Frontend;
-use super::images::{provide_images, version_begins_with};
+use super::images::provide_images;
 use super::schedule::ScheduledCase;
 use super::setup_error::SetupError;
 use joinder_cluster::kubeadm::overrides::KubeadmOverrides;
@@ -234,7 +234,6 @@ impl ContextBuilder<'_> {
         let provider = ImageProvider::new(runtime, self.stop, &show_progress)?;
         let mut images = provide_images(plan, self.cluster_options, &provider).await?;
         check_images_support_plan(&images, plan)?;
-        check_image_has_version_of_case(&images, plan)?;
         self.warn_once_of_untested_versions(&images).await;
         if plan.tasks.iter().any(Task::needs_netem) {
             self.check_netem(plan, &images).await?;
@@ -301,25 +300,6 @@ fn check_images_support_plan(images: &ClusterImages, plan: &Plan) -> Result<(), 
             image: images.node.clone(),
             reason: Box::new(reason),
         })
-}
-
-/// An image takes precedence over a version. If a matrix has put that version into the name of the case, its result would claim
-/// another version than was tested.
-fn check_image_has_version_of_case(images: &ClusterImages, plan: &Plan) -> Result<(), SetupError> {
-    if let Some(named) = &plan.cluster.kubernetes
-        && plan
-            .matrix_values
-            .iter()
-            .any(|(_axis, value)| version_begins_with(value, named))
-        && let Some(image) = &images.used
-        && !version_begins_with(&image.kubernetes, named)
-    {
-        return Err(SetupError::WrongImageForCase {
-            image: Box::new(image.clone()),
-            case: plan.case.clone(),
-        });
-    }
-    Ok(())
 }
 
 /// Checks the programs of `--kubeadm`, `--kubelet` and `--etcd`: the cluster must have a use for

@@ -15,7 +15,7 @@ use sha2::{Digest, Sha256};
 
 use super::load_workflows::{LoadError, base_plan_options};
 use joinder_cluster::config_file::ConfigFile;
-use joinder_model::event::{CasePlan, ENFORCE_FLAG};
+use joinder_model::event::{CasePlan, ENFORCE_FLAG, IGNORE_EXTRA_NODES_FLAG};
 use joinder_model::ledger::file::LedgerEntry;
 use joinder_model::workflow::{Endpoint, EtcdPlacement, IpFamily, value_name};
 use joinder_system::env;
@@ -39,9 +39,12 @@ pub struct ClusterOptions {
     /// Use this etcd binary on all nodes
     #[arg(long, value_name = "PATH")]
     pub(crate) etcd: Option<PathBuf>,
-    /// A kubeadm or kind configuration file; its addresses are replaced with the test cluster's
+    /// A kubeadm or kind configuration file, adapted to the test cluster
     #[arg(long, value_name = "FILE", value_parser = parse_path)]
     pub(crate) config: Option<PathBuf>,
+    /// Allow a workflow that lacks nodes for which --config has settings
+    #[arg(long)]
+    pub(crate) ignore_extra_nodes: bool,
     /// The kind of control-plane endpoint [default: load-balancer with several control-plane nodes, else first-node]
     #[arg(long, value_name = "KIND")]
     pub(crate) endpoint: Option<Endpoint>,
@@ -137,6 +140,7 @@ impl ClusterOptions {
             kubelet,
             etcd,
             config,
+            ignore_extra_nodes,
             endpoint,
             ip_family,
             etcd_on,
@@ -161,6 +165,7 @@ impl ClusterOptions {
             Flag::with_values("--kubelet", kubelet.as_deref().map(Path::display)),
             Flag::with_values("--etcd", etcd.as_deref().map(Path::display)),
             Flag::with_values("--config", config.as_deref().map(Path::display)),
+            Flag::switch(IGNORE_EXTRA_NODES_FLAG, *ignore_extra_nodes),
             Flag::with_values("--endpoint", endpoint.as_ref().map(value_name)),
             Flag::with_values("--ip-family", ip_family.as_ref().map(value_name)),
             Flag::with_values("--etcd-on", etcd_on.as_ref().map(value_name)),
@@ -190,6 +195,8 @@ impl ClusterOptions {
                 etcd_version: self.etcd_version.clone(),
                 volumes: self.volume.clone(),
                 config: config.map(Arc::new),
+                has_image: self.image.is_some(),
+                ignores_extra_nodes: self.ignore_extra_nodes,
                 endpoint: self.endpoint,
                 ip_family: self.ip_family,
                 external_etcd: self.etcd_on,
@@ -206,6 +213,7 @@ impl ClusterOptions {
             kubernetes: None,
             volume: Vec::new(),
             config: None,
+            ignore_extra_nodes: false,
             endpoint: None,
             ip_family: None,
             etcd_on: None,

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use super::cluster_options::ClusterOptions;
 use super::setup_error::SetupError;
 use super::step_images::{self, PlannedUpgrade};
+use super::substitutions::refuse_substitutions;
 use joinder_cluster::ClusterImages;
 use joinder_cluster::kubeadm::version_rules::VersionRules;
 use joinder_containers::engine::{Image, label};
@@ -13,9 +14,9 @@ use joinder_containers::image::version::{Version, VersionRequest};
 use joinder_containers::image::{
     ImageError, ImageProvider, PublishedImages, is_custom_build, node_versions,
 };
-use joinder_model::event::UsedImage;
+use joinder_model::event::{Product, Substitution, UsedImage};
 use joinder_tasks::plan::{Plan, Task};
-use joinder_tasks::step::UpgradeTarget;
+use joinder_tasks::step::{UpgradeTarget, version_begins_with};
 
 /// As `docker images` prints an ID.
 const SHORT_ID_LENGTH: usize = 12;
@@ -29,8 +30,16 @@ pub(crate) async fn provide_images(
     options: &ClusterOptions,
     provider: &ImageProvider<'_>,
 ) -> Result<ClusterImages, SetupError> {
-    check_kubeadm_can_start_etcd(plan, options, provider).await?;
-    let mut images = provide_initial_image(plan, options, provider).await?;
+    let initial_image = async {
+        check_kubeadm_can_start_etcd(plan, options, provider).await?;
+        Ok(provide_initial_image(plan, options, provider).await?)
+    };
+    let mut images = match initial_image.await {
+        Ok(images) => images,
+        Err(error) => return Err(name_version_of_config_file(error, plan, provider).await),
+    };
+    refuse_substitutions(plan, options, images.used.as_ref())?;
+    images.is_upgrade_image_named = options.upgrade_image.is_some();
 
     add_skewed_images(
         plan,
@@ -64,6 +73,46 @@ pub(crate) async fn provide_images(
         images.management = Some(Box::new(inspect_node_image(&image, provider).await?));
     }
     Ok(images)
+}
+
+/// If the error is about a version that the configuration file has chosen, says so, and how to choose another.
+async fn name_version_of_config_file(
+    error: SetupError,
+    plan: &Plan,
+    provider: &ImageProvider<'_>,
+) -> SetupError {
+    let kubernetes = plan.cluster.kubernetes.as_deref();
+    let product = match &error {
+        SetupError::UnsupportedImage { .. } => Product::Etcd,
+        // The image with Kubernetes is provided first, and then gets its etcd.
+        SetupError::Image(
+            ImageError::Missing { .. } | ImageError::Pull { .. } | ImageError::Release { .. },
+        ) => {
+            let request = kubernetes.and_then(|version| VersionRequest::parse(version).ok());
+            match provider.present_image(&request.unwrap_or_default()).await {
+                Ok(Some(_)) => Product::Etcd,
+                _ => Product::Kubernetes,
+            }
+        }
+        _ => return error,
+    };
+    let version = match product {
+        Product::Kubernetes => kubernetes,
+        Product::Etcd => plan.cluster.etcd.version.as_deref(),
+    };
+
+    match (&plan.config, version) {
+        (Some(config), Some(version)) if config.chosen_versions.contains(&product) => {
+            let substitution = Substitution::UnavailableVersion {
+                file: config.file.display().to_string(),
+                product,
+                version: version.to_owned(),
+                reason: error.to_string(),
+            };
+            SetupError::Substitution(substitution.into())
+        }
+        _ => error,
+    }
 }
 
 async fn uses_installer_alias(
@@ -223,31 +272,32 @@ async fn find_cluster_image(
     options: &ClusterOptions,
     provider: &ImageProvider<'_>,
 ) -> Result<Image, ImageError> {
+    let etcd = plan.cluster.etcd.version.as_deref();
     if let Some(name) = requested_image_name(plan, options)
         && !uses_installer_alias(plan, options, provider).await?
     {
-        return provider.named_image(name).await;
+        let image = provider.named_image(name).await?;
+        // A file of kind can name both. Its nodes would pull that etcd, which offline ones cannot.
+        let mut chosen_by_file = plan
+            .config
+            .iter()
+            .flat_map(|config| &config.chosen_versions);
+        return match etcd.filter(|_| chosen_by_file.any(|product| *product == Product::Etcd)) {
+            Some(etcd) => {
+                provider
+                    .replace_etcd_if_needed(image, &Version::parse_etcd(etcd)?)
+                    .await
+            }
+            None => Ok(image),
+        };
     }
 
-    let etcd = plan.cluster.etcd.version.as_deref();
     if plan.topology.is_etcd_only() {
         return provider.etcd_image(etcd).await;
     }
-
-    let kubernetes = plan.cluster.kubernetes.as_deref();
-    // A version from the user's configuration file need not match exactly: another patch version will do.
-    if let Some(version) = kubernetes
-        && has_version_from_config_file(plan)
-    {
-        return provider.closest_node_image(version, etcd).await;
-    }
-    provider.node_image(kubernetes, etcd).await
-}
-
-pub(super) fn has_version_from_config_file(plan: &Plan) -> bool {
-    plan.config
-        .as_ref()
-        .is_some_and(|config| config.has_chosen_version)
+    provider
+        .node_image(plan.cluster.kubernetes.as_deref(), etcd)
+        .await
 }
 
 fn inspect_etcd_image(image: &Image) -> ClusterImages {
@@ -453,17 +503,6 @@ fn check_upgrade_image(
     })
 }
 
-/// Whether `version` begins with `prefix`, comparing only whole numbers: `v1.37.2` begins with `v1.37`, but not with
-/// `v1.3`. A leading `v` is ignored.
-pub(super) fn version_begins_with(version: &str, prefix: &str) -> bool {
-    let version = version.trim_start_matches('v');
-    let prefix = prefix.trim_start_matches('v');
-    match version.strip_prefix(prefix) {
-        Some(rest) => rest.is_empty() || rest.starts_with(['.', '-', '+']),
-        None => false,
-    }
-}
-
 /// The Kubernetes versions that single nodes are given in place of the cluster's.
 fn skewed_kubernetes_versions(plan: &Plan) -> BTreeSet<&str> {
     plan.topology
@@ -622,6 +661,36 @@ mod tests {
             error.contains("has Kubernetes v1.36.4") && error.contains("upgrades to v1.37;"),
             "{error}"
         );
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_version_of_a_configuration_file_is_not_replaced_by_an_available_one() {
+        for (setting, flag) in [
+            ("kubernetesVersion: v1.36.999", "add --kubernetes VERSION"),
+            (
+                "etcd: {local: {imageTag: 3.6.999-0}}",
+                "add --etcd-version VERSION",
+            ),
+            (
+                "etcd: {local: {imageTag: 3.5.16-0}}",
+                "add --etcd-version VERSION",
+            ),
+        ] {
+            let dir = tempfile::tempdir().expect("a folder");
+            let config = format!(
+                "apiVersion: kubeadm.k8s.io/v1beta4\nkind: ClusterConfiguration\n{setting}\n"
+            );
+            let workflow =
+                "{version: 2, cluster: {kubeadm: mine.yaml}, tasks: [{name: a, init: {}}]}";
+            std::fs::write(dir.path().join("mine.yaml"), config).expect("written");
+            std::fs::write(dir.path().join("w.yaml"), workflow).expect("written");
+            let plan = &load_plans(dir.path().join("w.yaml"))[0];
+
+            let result = provide_from(&new_engine(), plan, &ClusterOptions::default()).await;
+
+            let error = result.expect_err(setting).to_string();
+            assert!(error.contains(flag), "{error}");
+        }
     }
 
     #[test]

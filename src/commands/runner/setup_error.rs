@@ -4,6 +4,7 @@ use std::io;
 use std::path::PathBuf;
 
 use super::frontend::PreflightError;
+use super::substitutions::SubstitutionError;
 use crate::pods::PodsError;
 use joinder_cluster::CreateError;
 use joinder_cluster::kubeadm::overrides::PatchError;
@@ -49,11 +50,8 @@ pub(crate) enum SetupError {
         task: String,
         target: String,
     },
-    #[error(
-        "the image {} has Kubernetes {}, so the case {case:?} would test another version; name another image, or select its version with --kubernetes",
-        image.name, image.kubernetes
-    )]
-    WrongImageForCase { image: Box<UsedImage>, case: String },
+    #[error(transparent)]
+    Substitution(#[from] SubstitutionError),
     #[error(
         "{file} has the fault slowNetwork, which nodes cannot use here: {reason}\nhint: run `sudo modprobe sch_netem` on the engine's machine, or use `bandwidth`. The module may be in the package linux-modules-extra-$(uname -r) on Ubuntu, or kernel-modules-extra on Fedora and RHEL"
     )]

@@ -6,6 +6,7 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use tokio::time::{Instant, sleep};
 
+use super::conditions::check_task_condition;
 use super::judge::{LiveJudge, StepResult, TaskFailure};
 use super::task_expectations::{
     FinishedStep, collect_evidence_after_step, collect_evidence_before_step,
@@ -185,7 +186,7 @@ async fn run_group(
 ) -> Vec<TaskResult> {
     let group_stop = stop.child();
     let running_tasks = group.tasks.iter().map(async |task| {
-        if let Some(reason) = unmet_condition(task, context) {
+        if let Some(reason) = check_task_condition(task, context) {
             return skip_task(task, context, &reason);
         }
 
@@ -227,13 +228,6 @@ pub(super) fn skip_task(task: &Task, context: &CaseContext, reason: &str) -> Tas
     let result = TaskResult::skipped(reason);
     publish_task_end(task, &result, Duration::ZERO, &context.events);
     result
-}
-
-/// Says why the task's `when` condition excludes the cluster's versions; `None` if the task has no
-/// condition, or the condition is met.
-pub(super) fn unmet_condition(task: &Task, context: &CaseContext) -> Option<String> {
-    let condition = task.when.as_ref()?;
-    condition.describe_mismatch(context.kubernetes_version(), context.images.etcd.as_deref())
 }
 
 /// A stop for work that must go on after the first Ctrl-C (`stop.soft`), such as cleanup. Only the

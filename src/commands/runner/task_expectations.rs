@@ -1,7 +1,7 @@
 //! Collects the evidence for a task's expectations. The judge gives the verdicts.
 
+use super::conditions::check_expectation_condition;
 use joinder_model::event::{Event, Evidence};
-use joinder_model::state::Bus;
 use joinder_system::stop::Stop;
 use joinder_system::time_range::TimeRange;
 use joinder_tasks::expect::GatherContext;
@@ -59,7 +59,7 @@ pub(super) async fn collect_evidence_after_step(
         gathering.wait_until_deletion_is_noticed().await;
     }
     if needs_evidence {
-        gather_evidence(task, &gathering, &context.events).await;
+        gather_evidence(task, &gathering, context).await;
         gathering.gather_results_of_joins().await;
     }
     gathering.finish();
@@ -72,13 +72,16 @@ fn has_failed_joins(gathering: &GatherContext<'_>) -> bool {
 
 /// Lets each of the task's expectations gather its evidence, one after the other. One whose `when`
 /// condition excludes the cluster's versions is skipped, with a note to the user.
-async fn gather_evidence(task: &Task, gathering: &GatherContext<'_>, events: &Bus) {
+async fn gather_evidence(task: &Task, gathering: &GatherContext<'_>, context: &CaseContext) {
     for (key, expectation) in task.expect.by_key() {
-        let skip_reason =
-            gathering.read_current(|observed| observed.reason_to_skip(expectation.when()));
+        let skip_reason = expectation
+            .when()
+            .and_then(|condition| check_expectation_condition(condition, key, task, context));
         match skip_reason {
             Some(reason) => {
-                events.note(format!("{key} is not judged: {reason}"));
+                context
+                    .events
+                    .note(format!("{key} is not judged: {reason}"));
             }
             None => expectation.gather(gathering).await,
         }

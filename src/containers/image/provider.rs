@@ -99,40 +99,6 @@ impl<'a> ImageProvider<'a> {
         self.replace_etcd_if_needed(base, &etcd).await
     }
 
-    /// Returns a node image for the version of Kubernetes that a user's configuration file names.
-    ///
-    /// If that exact version is not available, this warns and returns an image with another patch version. If that
-    /// fails too, the error is about the exact version.
-    pub async fn closest_node_image(
-        &self,
-        kubernetes: &str,
-        etcd: Option<&str>,
-    ) -> Result<Image, ImageError> {
-        let first_error = match self.node_image(Some(kubernetes), etcd).await {
-            Err(error) if is_unavailable(&error) => error,
-            result => return result,
-        };
-        let Ok(VersionRequest::Exact(version)) = VersionRequest::parse(kubernetes) else {
-            // `kubernetes` is a minor version such as `1.36`, so any patch version would already have been accepted.
-            return Err(first_error);
-        };
-
-        let minor = VersionRequest::same_minor_as(&version).to_string();
-        let Ok(image) = self.node_image(Some(&minor), etcd).await else {
-            // No patch version is available either. Tell the user where the version comes from, and how to override
-            // it.
-            self.report(
-                "the version is that of the configuration file; `--image` runs it with another one",
-            );
-            return Err(first_error);
-        };
-        self.report(&format!(
-            "warning: cannot get Kubernetes {kubernetes}, so the nodes have another patch version: {}",
-            local_images::image_reference(&image)
-        ));
-        Ok(image)
-    }
-
     /// Returns a node image with the requested version of Kubernetes, or the default node image if there is no request.
     async fn node_image_with_any_etcd(
         &self,
@@ -531,7 +497,7 @@ impl<'a> ImageProvider<'a> {
 
     /// Returns the node image `base` itself if it has this version of etcd. Otherwise returns an image that is derived
     /// from it by replacing etcd.
-    async fn replace_etcd_if_needed(
+    pub async fn replace_etcd_if_needed(
         &self,
         base: Image,
         etcd: &Version,
@@ -745,14 +711,6 @@ fn name_with_replaced_etcd(base: &Image, kubernetes: &Version, etcd: &Version) -
         derived_node_image_name(kubernetes)
     };
     format!("{name_without_etcd}-etcd{}", etcd.in_image_tag())
-}
-
-/// Whether the error means that an image is neither in the engine, nor can be pulled or made from a release.
-fn is_unavailable(error: &ImageError) -> bool {
-    matches!(
-        error,
-        ImageError::Missing { .. } | ImageError::Pull { .. } | ImageError::Release { .. }
-    )
 }
 
 /// The version of Kubernetes for a request. For a minor version, the release server is asked for its newest release.

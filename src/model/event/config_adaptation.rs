@@ -23,16 +23,6 @@ pub struct MissingFile {
 }
 
 impl MissingFile {
-    /// Says what was left out, and how to supply the file.
-    pub fn describe(&self) -> String {
-        let path = &self.path;
-        let settings = self.settings.join(" and ");
-        let flag = self.volume_flag();
-        format!(
-            "the nodes lack {path}, so the test cluster goes without {settings}; supply it with `{flag}`, or with `cluster.nodes` in a workflow"
-        )
-    }
-
     /// The flag that supplies the file, once the user has replaced `FROM`.
     pub fn volume_flag(&self) -> String {
         format!("--volume {}", quoted(&format!("FROM:{}", self.path)))

@@ -458,6 +458,10 @@ pub enum Event {
     ConfigAdapted {
         adaptation: Box<ConfigAdaptation>,
     },
+    /// Something that the user has named was replaced or skipped, so the case cannot pass.
+    Substituted {
+        substitution: Box<super::Substitution>,
+    },
     /// The proxy for the API server could not be started. A `Warning` tells the user.
     ApiCallsUnwatched {
         reason: String,

@@ -9,7 +9,7 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use tokio::sync::mpsc;
 
 use super::RunState;
-use crate::event::{Event, EventRecord, Operation};
+use crate::event::{Event, EventRecord, Operation, Substitution};
 use joinder_system::clock::Stamp;
 use joinder_system::lock;
 
@@ -60,6 +60,12 @@ impl Bus {
 
     pub fn warn(&self, text: impl Into<String>) {
         self.publish(Event::Warning { text: text.into() });
+    }
+
+    /// Keeps the running case from passing.
+    pub fn record_substitution(&self, substitution: Substitution) {
+        let substitution = Box::new(substitution);
+        self.publish(Event::Substituted { substitution });
     }
 
     /// Publishes that an operation on a node or cluster has just ended.

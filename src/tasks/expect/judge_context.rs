@@ -57,7 +57,9 @@ impl<'a> RunningVersions<'a> {
         let status = state.nodes.keys().find_map(|node| state.last_status(node));
         Self {
             kubernetes: Some(watched.kubernetes.as_str()).filter(|version| !version.is_empty()),
-            etcd: status.map(|status| status.version.as_str()),
+            etcd: status
+                .map(|status| status.version.as_str())
+                .filter(|version| !version.is_empty()),
         }
     }
 }
@@ -80,7 +82,7 @@ pub struct JudgeContext<'a> {
 impl<'a> JudgeContext<'a> {
     /// Returns why an expectation with this `when` condition does not apply to the running
     /// versions; `None` if it is to be judged.
-    pub fn reason_to_skip(&self, condition: Option<&When>) -> Option<String> {
+    pub(super) fn reason_to_skip(&self, condition: Option<&When>) -> Option<String> {
         condition?.describe_mismatch(self.versions.kubernetes, self.versions.etcd)
     }
 

@@ -19,7 +19,7 @@ use joinder_system::wait::{WaitOptions, sample_until};
 
 /// Longer than any single attempt in a node.
 pub(super) const AGENT_TIMEOUT: Duration = Duration::from_secs(10);
-const RETRY_INTERVAL: Duration = Duration::from_millis(300);
+pub(super) const RETRY_INTERVAL: Duration = Duration::from_millis(300);
 /// No task runs during a probe, so after this time the user is told what the run waits for.
 const SILENT_TIME: Duration = Duration::from_secs(10);
 

@@ -4,26 +4,27 @@
 
 use std::time::Duration;
 
-use super::prober::retry;
+use super::prober::{RETRY_INTERVAL, retry};
 use super::{
     Invariant, InvariantInfo, ProbeRule, Prober, Rule, RuleContext, RuleResult, Violation,
 };
-use crate::expect::find_lost_writes;
+use crate::expect::{RECOVERY_TIME, find_lost_writes};
 use crate::step::CaseContext;
 use joinder_cluster::observe::{ReadBackError, read_back_writes};
 use joinder_model::event::{
     CallKind, CallOutcome, Event, EventRecord, FinalRead, Harm, ProbeFailure, ProbeResult,
+    Substitution,
 };
 use joinder_model::state::ClusterState;
 use joinder_system::clock::human_duration;
 use joinder_system::time_range::TimeRange;
-use joinder_system::wait::timeout;
+use joinder_system::wait::{WaitOptions, sample_until, timeout};
 
 pub(super) const INFO: InvariantInfo = InvariantInfo {
     requirement: "etcd has each write that it has acknowledged",
     evidence: "all keys of joinder's clients, read back before the cluster ends, before a task that discards writes, stops a member, has a fault or declares harm, and after one that has failed or has changed members; in a watched cluster every 10 s",
-    tolerance: "30 s for etcd to respond, less what `alive-at-end` has waited; one attempt during an intended outage; the read before a stop, a fault or declared harm is skipped after 5 s, or after 1 s if a member is already down or slow on purpose; not after a split that `off` or `violated` accepts, because the keys may be read from the wrong cluster",
-    inconclusive_if: "no write was acknowledged; or the keys could not be read, and that is no matter for `alive-at-end`",
+    tolerance: "30 s for etcd to respond, less what `alive-at-end` has waited; one attempt during an intended outage; for the read before a stop, a fault or declared harm, 30 s while a member is on its way back, 1 s while one is down or slow on purpose, and otherwise 5 s; not after a split that `off` or `violated` accepts, because the keys may be read from the wrong cluster",
+    inconclusive_if: "no write was acknowledged; or the keys could not be read, and that is no matter for `alive-at-end`; if the read before a task has failed, and no later one succeeds, the case is inconclusive too",
     advice: "look for `unsafe-no-fsync`, a disk that ignores fsync, or a member that began a cluster from old data",
     ends_tasks: false,
     ..InvariantInfo::DEFAULTS
@@ -115,11 +116,11 @@ fn check_read(read: &FinalRead, seq: u64, context: &RuleContext) -> Result<RuleR
 
 /// Why the writes are read back.
 #[derive(Clone, Copy, Debug)]
-pub enum ReadBack {
+pub enum ReadBack<'a> {
     /// A later outage might keep them from being read. Nothing follows from a read that fails.
     AfterTask,
-    /// The next task may end the quorum for good. A read that fails is repeated, unless that would prolong an intended outage.
-    BeforeOutage,
+    /// This task may end the quorum for good. A read that fails is repeated, unless that would prolong an intended outage.
+    BeforeOutage { task: &'a str },
     /// This is the last chance, and etcd gets this long to respond.
     BeforeLoss { limit: Duration },
     /// The same, but an etcd without a quorum is left to `alive-at-end`.
@@ -127,7 +128,7 @@ pub enum ReadBack {
 }
 
 /// Reads the writes of joinder's clients back, if there are any, and publishes the result.
-pub async fn probe_writes(prober: Prober<'_>, occasion: ReadBack) {
+pub async fn probe_writes(prober: Prober<'_>, occasion: ReadBack<'_>) {
     let events = &prober.case.events;
     let has_writes = events.read_state(|state| {
         state.cluster.is_initialized() && !state.cluster.client_history.unique_writes.is_empty()
@@ -139,18 +140,14 @@ pub async fn probe_writes(prober: Prober<'_>, occasion: ReadBack) {
     }
 
     match occasion {
-        ReadBack::BeforeOutage
-            if events.read_state(|state| has_down_or_slow_voter(&state.cluster)) =>
-        {
-            let attempt = timeout(READ_TIMEOUT_DURING_OUTAGE, attempt_read(prober.case));
-            prober.stop.soft.run_until_cancelled(attempt).await;
-        }
-        ReadBack::BeforeOutage => {
-            let attempts = retry(TIME_TO_ELECT_LEADER, async || {
-                let result = attempt_read(prober.case).await;
-                result.map_err(ProbeFailure::not_collected)
-            });
-            prober.stop.soft.run_until_cancelled(attempts).await;
+        ReadBack::BeforeOutage { task } => {
+            let read = read_before_outage(prober.case);
+            if let Some(Err(reason)) = prober.stop.soft.run_until_cancelled(read).await
+                && !events.read_state(|state| state.cluster.is_quorum_kept_down())
+            {
+                let task = task.to_owned();
+                events.record_substitution(Substitution::UnreadWrites { task, reason });
+            }
         }
         ReadBack::AfterTask => {
             let attempt = attempt_read(prober.case);
@@ -163,12 +160,36 @@ pub async fn probe_writes(prober: Prober<'_>, occasion: ReadBack) {
     }
 }
 
+/// The error says why the writes were not read.
+async fn read_before_outage(case: &CaseContext) -> Result<(), String> {
+    let (is_disturbed, awaits_member) = case.events.read_state(|state| {
+        (
+            has_down_or_slow_voter(&state.cluster),
+            state.cluster.awaits_return_of_member(),
+        )
+    });
+    if is_disturbed {
+        let result = timeout(READ_TIMEOUT_DURING_OUTAGE, attempt_read(case)).await;
+        let result = result.map_err(|_elapsed| "etcd did not respond in time")?;
+        return result.map_err(|error| error.to_string());
+    }
+
+    let limit = if awaits_member {
+        RECOVERY_TIME
+    } else {
+        TIME_TO_ELECT_LEADER
+    };
+    let options = WaitOptions::without_stop(limit, RETRY_INTERVAL);
+    let result = sample_until(&options, async || attempt_read(case).await, Result::is_ok).await;
+    result.map_err(|error| error.to_string())
+}
+
 fn has_down_or_slow_voter(state: &ClusterState) -> bool {
     let mut voters = state.voter_nodes().into_iter();
     voters.any(|node| state.is_kept_down(&node) || state.intents.is_in_force(Harm::Lag, &node))
 }
 
-async fn wait_for_read(prober: Prober<'_>, limit: Duration, occasion: ReadBack) -> ProbeResult {
+async fn wait_for_read(prober: Prober<'_>, limit: Duration, occasion: ReadBack<'_>) -> ProbeResult {
     let events = &prober.case.events;
     let mut lacks_leader = false;
     let result = retry(limit, async || {

@@ -16,7 +16,7 @@ use super::task_lines::find_task_lines;
 use super::{
     Language, Plan, Step, Task, UnsupportedPlan, client_load, cluster_checks, external_etcd,
     faults, ignored_settings, installers, known_bad, kubeadm_documents, plan_cluster_watch,
-    rename_unused_nodes, task_checker, upgrades,
+    rename_unused_nodes, substitutions, task_checker, upgrades,
 };
 use crate::expect::KnownBad;
 use crate::fault::Fault;
@@ -148,10 +148,16 @@ pub(super) fn plan_case(
     if topology.spec.fast || inputs.cluster.options.fast_upgrades {
         upgrades::enable_shortcuts(&mut workflow.tasks);
     }
-    let mut standalone = standalone_workflow(root, &workflow.cluster, &topology.spec);
+    let mut standalone = standalone_workflow(root, &workflow, &topology.spec);
     write_task_names(&mut standalone, &workflow.tasks);
     upgrades::extend_default_timeouts(&mut workflow.tasks, &standalone, &topology);
     if !inputs.cluster.options.is_recorded {
+        substitutions::check_cluster_is_created(
+            &workflow.cluster,
+            &workflow.tasks,
+            root,
+            &mut findings,
+        );
         check_tasks_and_selectors(&workflow, &topology, watch.as_ref(), &mut findings);
         let chosen_etcd = inputs
             .cluster
@@ -164,14 +170,13 @@ pub(super) fn plan_case(
         }
     }
     warn_of_other_version_in_image(&workflow.cluster, &topology.spec, &mut findings);
-    warn_of_lost_upgrade(&workflow, &topology.spec, &mut findings);
     warn_of_unexpanded_variables(&workflow.tasks, &KeyPath::default(), &mut findings);
     cluster_checks::warn_of_missing_mount_sources(&mut topology);
     cluster_checks::warn_of_shared_hostnames(&mut topology);
 
-    let line_warnings = match &config {
-        Some(report) => report.warnings.clone(),
-        None => Vec::new(),
+    let (line_warnings, substitutions) = match &config {
+        Some(report) => (report.warnings.clone(), report.substitutions.clone()),
+        None => (Vec::new(), Vec::new()),
     };
 
     let chosen_addresses = match workflow.cluster.subnet {
@@ -198,6 +203,8 @@ pub(super) fn plan_case(
         tasks: workflow.tasks,
         line_warnings,
         config,
+        substitutions,
+        written_upgrade: None,
     };
     if plan.creates_nodes() {
         // This default is left out of `plan.workflow`, by which a stored search is found.
@@ -246,6 +253,7 @@ fn check_tasks_and_selectors(
     findings: &mut Findings<'_>,
 ) {
     let tasks = &workflow.tasks;
+    substitutions::check_conditions(&workflow.cluster, tasks, watch.is_some(), findings);
     cluster_checks::check_selected_nodes(&workflow.cluster, topology, tasks, findings);
     // A flag or a configuration file may have made etcd external.
     if workflow.cluster.etcd.external.is_none() {
@@ -282,42 +290,6 @@ fn warn_of_other_version_in_image(
     }
 }
 
-/// A flag can give the cluster the very version that the workflow upgrades to, or a later one.
-fn warn_of_lost_upgrade(workflow: &Workflow, planned: &ClusterSpec, findings: &mut Findings<'_>) {
-    let (Some(written), Some(planned)) = (&workflow.cluster.kubernetes, &planned.kubernetes) else {
-        return;
-    };
-    let written_minor = kubernetes_minor(written);
-    let planned_minor = kubernetes_minor(planned);
-    if planned_minor == written_minor {
-        return;
-    }
-    let is_reached =
-        |target| target == planned_minor || (written_minor < target && target < planned_minor);
-
-    for (index, task) in workflow.tasks.iter().enumerate() {
-        let target = match &task.step {
-            Step::Upgrade(upgrade) => Some(&upgrade.to),
-            Step::Capi(capi) => capi.kubernetes.as_ref(),
-            _ => None,
-        };
-        if let Some(target) = target
-            && is_reached(kubernetes_minor(target))
-        {
-            let message = format!(
-                "this upgrades from {planned} to {target}, not from {written}: the version on the command line is the one that the cluster starts with"
-            );
-            findings.warn(
-                &KeyPath::default()
-                    .key("tasks")
-                    .index(index)
-                    .key(task.step.key()),
-                message,
-            );
-        }
-    }
-}
-
 fn warn_of_unexpanded_variables(tasks: &[Task], parent: &KeyPath, findings: &mut Findings<'_>) {
     for (index, task) in tasks.iter().enumerate() {
         let path = parent.key("tasks").index(index);
@@ -331,15 +303,20 @@ fn warn_of_unexpanded_variables(tasks: &[Task], parent: &KeyPath, findings: &mut
 /// Converts the case's YAML tree into a workflow that needs no other files, and no flags except `--fast`. `vars` and
 /// `env` are left out, because the templates are already evaluated.
 ///
-/// `written` is the `cluster` section in the file, and `planned` is that section after flags and a configuration file
-/// were applied. If they differ, the result has the planned one.
-fn standalone_workflow(root: &YamlNode, written: &ClusterSpec, planned: &ClusterSpec) -> Value {
+/// `planned` is the `cluster` section after flags and a configuration file were applied. If it differs from that in
+/// the file, the result has the planned one.
+fn standalone_workflow(root: &YamlNode, decoded: &Workflow, planned: &ClusterSpec) -> Value {
     let mut workflow = root.to_json(&["vars", "env"]);
+    let written = &decoded.cluster;
 
-    // The record of a run stores `--fast` separately.
-    let planned_without_fast_flag = ClusterSpec {
-        fast: written.fast,
-        ..planned.clone()
+    let planned_without_fast_flag = if decoded.tasks.iter().any(Task::creates_nodes) {
+        // The record of a run stores `--fast` separately.
+        ClusterSpec {
+            fast: written.fast,
+            ..planned.clone()
+        }
+    } else {
+        substitutions::settings_without_nodes(planned)
     };
     if planned_without_fast_flag != *written {
         workflow["cluster"] = without_nulls(json!(planned_without_fast_flag));

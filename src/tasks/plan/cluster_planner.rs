@@ -8,6 +8,7 @@ use joinder_cluster::config_file::{self, ConfigFile, ConfigReport, VersionSource
 use joinder_cluster::kubeadm::overrides::KubeadmOverrides;
 use joinder_cluster::{PodRanges, PodSubnetError, Topology, TopologyError, preferred_subnet};
 use joinder_containers::engine::api::Subnet;
+use joinder_model::event::Substitution;
 use joinder_model::workflow::{ClusterSpec, NodeSettings, Problems, Selector, SelectorTerm};
 
 /// What a cluster depends on besides its `cluster` section.
@@ -96,9 +97,13 @@ fn plan_with_config_file(
     options: &PlanOptions,
 ) -> Result<ClusterPlan, ClusterError> {
     // The file fills in the settings on which the nodes and their addresses depend.
+    let is_image_named = options.cluster.has_image || spec.image.is_some();
     let mut config_report = config
         .file
         .complete_topology(&mut spec, config.version_source)?;
+    config
+        .file
+        .choose_etcd_version(&mut spec, is_image_named, &mut config_report);
     let mut draft = build_topology(&spec, options)?;
     let subnet = ensure_subnet(&mut spec, &mut draft, options);
     // This warning is about the workflow's own kubeadm documents, so it is made before the file's are added.
@@ -109,6 +114,12 @@ fn plan_with_config_file(
     config
         .file
         .translate(&mut spec, &draft, &network, &mut config_report)?;
+
+    if options.cluster.ignores_extra_nodes {
+        config_report
+            .substitutions
+            .retain(|it| !matches!(it, Substitution::UnusedNode { .. }));
+    }
 
     // `spec` is complete now, so this topology is the final one.
     let mut topology = build_topology(&spec, options)?;

@@ -3,6 +3,7 @@
 use std::net::IpAddr;
 
 use super::cluster_planner::{ClusterInputs, plan_cluster};
+use joinder_cluster::node::Role;
 use joinder_cluster::{
     ClusterNetwork, ConfiguredEndpoint, FIRST_NODE_INDEX, Host, PlannedNode, Topology, url_host,
 };
@@ -23,6 +24,7 @@ pub(super) fn find_cluster_values(
     let topology = plan_cluster(spec, inputs).ok()?.topology;
     // Planning has chosen a subnet, because `inputs` says that templates need the addresses.
     let mut values = list_values_in_subnet(&topology)?;
+    insert_counts(&mut values, &topology);
 
     // With any other kind, a workflow needs joinder's endpoint to point its own name or proxy at it.
     if !topology.is_etcd_only()
@@ -53,6 +55,19 @@ fn list_values_in_subnet(topology: &Topology) -> Option<ClusterValues> {
         insert_endpoint_values(&mut values, &network);
     }
     Some(values)
+}
+
+/// Inserts how many Nodes and members of etcd the cluster has once all its nodes have joined.
+fn insert_counts(values: &mut ClusterValues, topology: &Topology) {
+    let control_planes = topology.count_nodes(Role::ControlPlane);
+    let nodes = control_planes + topology.count_nodes(Role::Worker);
+    let members = match topology.count_nodes(Role::Etcd) + topology.count_nodes(Role::EtcdHost) {
+        0 => control_planes,
+        etcd_nodes => etcd_nodes,
+    };
+
+    values.insert("count.nodes".to_owned(), nodes.to_string());
+    values.insert("count.members".to_owned(), members.to_string());
 }
 
 /// Inserts what all addresses begin with: `10.213.7` and `fd00:10:213:7`.

@@ -4,13 +4,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use super::Step;
-use super::case_planner::{CaseInputs, NoPlan, name_case, plan_case};
+use super::case_planner::{CaseInputs, NoPlan, Workflow, name_case, plan_case};
 use super::cluster_planner::ClusterInputs;
 use super::cluster_values::find_cluster_values;
 use super::options::ETCD_VERSION_VAR;
 use super::options::{PlanOptions, VERSION_VAR};
 use super::types::Plan;
 use super::unused_values::VariableUse;
+use super::upgrades::{self, VersionChange};
 use joinder_cluster::config_file::{Format, VersionSource};
 use joinder_model::workflow::expand::{
     self, CaseFilter, Combination, FlattenedFile, RawText, ResolveOptions, TemplateValues,
@@ -380,7 +381,8 @@ impl MatrixPlanner<'_> {
     ) -> Result<(), Problem> {
         // A value of the matrix may be a template, so the vars are evaluated even if the case is not selected.
         let mut case_problems = Vec::new();
-        let template_values = self.evaluate_vars(combination, &mut case_problems);
+        let template_values =
+            self.evaluate_vars(combination, &self.var_overrides, &mut case_problems);
         let matrix_values = evaluated_matrix_values(combination, &template_values);
         progress.planned.add_axis_values(&matrix_values);
 
@@ -396,7 +398,10 @@ impl MatrixPlanner<'_> {
                 .check_limits_for_plans(progress.selected_count)?;
             let result =
                 self.render_and_plan_case(&template_values, &matrix_values, &mut case_problems);
-            progress.planned.add_case(result);
+            progress.planned.add_case(result.map(|plan| Plan {
+                written_upgrade: self.find_written_upgrade(&plan, combination),
+                ..plan
+            }));
         }
 
         // A case is named like the argument of `--case` that selects it.
@@ -410,11 +415,12 @@ impl MatrixPlanner<'_> {
     fn evaluate_vars(
         &self,
         combination: &Combination,
+        overrides: &BTreeMap<String, RawText>,
         problems: &mut Vec<Problem>,
     ) -> TemplateValues {
         let mut vars = self.workflow.vars.clone();
         vars.extend(combination.iter().cloned());
-        vars.extend(self.var_overrides.clone());
+        vars.extend(overrides.clone());
 
         let resolve_options = ResolveOptions {
             // What release labels such as `ci/latest` stand for.
@@ -432,6 +438,29 @@ impl MatrixPlanner<'_> {
         )
     }
 
+    /// Evaluates the case again without the version of the command line, to see which upgrade its author has meant.
+    fn find_written_upgrade(
+        &self,
+        plan: &Plan,
+        combination: &Combination,
+    ) -> Option<VersionChange> {
+        let target = upgrades::find_first_target(&plan.tasks)?;
+        let mut overrides = self.var_overrides.clone();
+        overrides.remove(VERSION_VAR);
+        if overrides.values().any(|value| value.text == target) {
+            return None;
+        }
+
+        // Only the versions are needed, so an error elsewhere does not matter.
+        let ignored = &mut Vec::new();
+        let values = self.evaluate_vars(combination, &overrides, ignored);
+        let mut root =
+            self.render_case(&values, &self.cluster_inputs(&plan.matrix_values), ignored);
+        self.options.labels.replace_in(&mut root, ignored);
+        let workflow: Workflow = file::decode(&root, ignored).value?;
+        VersionChange::of_first_upgrade(&workflow.cluster, &workflow.tasks)
+    }
+
     /// Whether `--case` selects the case with these values. Without that flag, all cases are selected.
     fn is_selected(&self, matrix_values: &[(String, String)]) -> bool {
         let filters = &self.options.cases;
@@ -446,15 +475,7 @@ impl MatrixPlanner<'_> {
         matrix_values: &[(String, String)],
         case_problems: &mut Vec<Problem>,
     ) -> Result<Plan, NoPlan> {
-        let cluster = ClusterInputs {
-            options: self.options,
-            folder: self.path.parent().unwrap_or(Path::new("")),
-            version_source: self.version_source(matrix_values),
-            has_version_variable: self.var_overrides.contains_key(VERSION_VAR)
-                && self.variable_use.reads_version(),
-            has_etcd_variable: self.var_overrides.contains_key(ETCD_VERSION_VAR),
-            needs_addresses: expand::uses_cluster_values(&self.workflow.root),
-        };
+        let cluster = self.cluster_inputs(matrix_values);
         let mut root = self.render_case(template_values, &cluster, case_problems);
         let problem_count = case_problems.len();
         self.options.labels.replace_in(&mut root, case_problems);
@@ -478,6 +499,18 @@ impl MatrixPlanner<'_> {
         case_problems.extend(self.check_version_reaches_nodes(&plan));
         case_problems.extend(self.check_callers_kubeconfig_is_unused(&plan));
         Ok(plan)
+    }
+
+    fn cluster_inputs(&self, matrix_values: &[(String, String)]) -> ClusterInputs<'_> {
+        ClusterInputs {
+            options: self.options,
+            folder: self.path.parent().unwrap_or(Path::new("")),
+            version_source: self.version_source(matrix_values),
+            has_version_variable: self.var_overrides.contains_key(VERSION_VAR)
+                && self.variable_use.reads_version(),
+            has_etcd_variable: self.var_overrides.contains_key(ETCD_VERSION_VAR),
+            needs_addresses: expand::uses_cluster_values(&self.workflow.root),
+        }
     }
 
     /// Templates are evaluated before the test cluster exists, so theirs is not the `KUBECONFIG` that commands get.

@@ -17,6 +17,7 @@ mod join_flags;
 mod known_bad;
 mod kubeadm_documents;
 mod options;
+mod substitutions;
 mod suggest;
 mod task;
 mod task_checker;
@@ -42,4 +43,5 @@ pub use options::{ArtifactsLocation, ClusterFlags, OFFLINE_VARIABLE, VERSION_VAR
 pub use task::{Group, Step, Task};
 pub use types::Plan;
 pub use types::{Language, UnsupportedPlan};
+pub use upgrades::VersionChange;
 pub use wrapped_command::plan_wrapped_command;

@@ -84,6 +84,10 @@ pub struct ClusterFlags {
     pub volumes: Vec<String>,
     /// Replaces a path in `cluster.kubeadm`.
     pub config: Option<Arc<ConfigFile>>,
+    /// Whether `--image` has chosen the image, and with it the versions.
+    pub has_image: bool,
+    /// Whether the cluster may lack nodes for which the configuration file has settings.
+    pub ignores_extra_nodes: bool,
     pub endpoint: Option<Endpoint>,
     pub ip_family: Option<IpFamily>,
     pub external_etcd: Option<EtcdPlacement>,

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-use super::{Step, Task};
+use super::{Step, Task, VersionChange};
 use crate::expect::{KnownBad, list_log_queries};
 use crate::invariant::{CaseSetup, Invariants};
 use crate::step::Order;
@@ -13,7 +13,7 @@ use joinder_cluster::kubeadm::overrides::{KubeadmOverrides, PatchError};
 use joinder_cluster::kubeadm::version_rules::VersionError;
 use joinder_cluster::kubeadm::versioned_settings::MissingSetting;
 use joinder_cluster::watched::LogQuery;
-use joinder_model::event::{ClusterWatch, TaskLines, TaskPlan};
+use joinder_model::event::{ClusterWatch, Substitution, TaskLines, TaskPlan};
 use joinder_model::workflow::{ClusterSpec, Load, Timeouts};
 
 /// The language of a workflow; it also decides by which rules the workflow runs.
@@ -97,6 +97,10 @@ pub struct Plan {
     pub line_warnings: Vec<String>,
     /// How a user's configuration file was adapted, if the cluster has one.
     pub config: Option<ConfigReport>,
+    /// What the case would leave untested of that file.
+    pub substitutions: Vec<Substitution>,
+    /// The versions of its first upgrade, as they are without flags. `None` if `--var` has named the new one.
+    pub written_upgrade: Option<VersionChange>,
 }
 
 impl Plan {

@@ -1,4 +1,4 @@
-//! Decides how long an upgrade may take, and whether it takes shortcuts.
+//! Decides which versions an upgrade is meant to have, how long it may take, and whether it takes shortcuts.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -9,11 +9,37 @@ use super::{Step, Task};
 use crate::fault::Fault;
 use joinder_cluster::Topology;
 use joinder_cluster::node::Role;
-use joinder_model::workflow::DurationSpec;
+use joinder_containers::image::default_versions::kubernetes_minor;
+use joinder_model::workflow::{ClusterSpec, DurationSpec};
 
 const BASE_TIME: Duration = Duration::from_mins(5);
 const TIME_PER_CONTROL_PLANE: Duration = Duration::from_mins(5);
 const TIME_PER_WORKER: Duration = Duration::from_mins(2);
+
+/// The versions of Kubernetes before and after an upgrade.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct VersionChange {
+    pub from: String,
+    pub to: String,
+}
+
+impl VersionChange {
+    pub(super) fn of_first_upgrade(spec: &ClusterSpec, tasks: &[Task]) -> Option<Self> {
+        let from = spec.kubernetes.as_deref();
+        Some(Self {
+            from: from.unwrap_or(kubernetes_minor()).to_owned(),
+            to: find_first_target(tasks)?.to_owned(),
+        })
+    }
+}
+
+pub(super) fn find_first_target(tasks: &[Task]) -> Option<&str> {
+    tasks.iter().find_map(|task| match &task.step {
+        Step::Upgrade(upgrade) if upgrade.installs_release() => Some(upgrade.to.as_str()),
+        Step::Capi(capi) => capi.kubernetes.as_deref(),
+        _ => None,
+    })
+}
 
 /// `written` is the workflow without its defaults.
 pub(super) fn extend_default_timeouts(tasks: &mut [Task], written: &Value, topology: &Topology) {

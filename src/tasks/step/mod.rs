@@ -112,7 +112,7 @@ pub use scale::Scale;
 pub(crate) use step_trait::RunStep;
 pub use step_trait::TaskContext;
 pub(crate) use upgrade::{Upgrade, UpgradeProcedure};
-pub use versions::kubernetes_minor;
+pub use versions::{kubernetes_minor, version_begins_with};
 pub use wait::{State, Wait, WaitFor};
 pub use watched_command::watch_command;
 

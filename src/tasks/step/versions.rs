@@ -11,6 +11,17 @@ pub fn kubernetes_minor(version: &str) -> Option<u64> {
     after_major.split('.').next()?.parse().ok()
 }
 
+/// Whether `version` begins with `prefix`, comparing only whole numbers: `v1.37.2` begins with `v1.37`, but not with
+/// `v1.3`. A leading `v` is ignored.
+pub fn version_begins_with(version: &str, prefix: &str) -> bool {
+    let version = version.trim_start_matches('v');
+    let prefix = prefix.trim_start_matches('v');
+    match version.strip_prefix(prefix) {
+        Some(rest) => rest.is_empty() || rest.starts_with(['.', '-', '+']),
+        None => false,
+    }
+}
+
 /// Whether `version` is older than `other`. False if one of them cannot be parsed.
 pub(crate) fn is_older(version: &str, other: &str) -> bool {
     match (Version::parse(version), Version::parse(other)) {

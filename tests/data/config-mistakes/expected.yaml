@@ -254,7 +254,7 @@
 - files: [external-etcd-and-audit.yaml]
   command: explore join --dry-run --config
   answer: A search does not begin without the audit policy.
-  has: 'error: .*--volume FROM:/etc/kubernetes/audit.yaml'
+  has: 'error: the nodes lack .*\nhint: .*--volume FROM:/etc/kubernetes/audit.yaml'
   exitCode: 2
 
 - files: [kind-one-node.yaml]
@@ -263,3 +263,57 @@
   has: '(?s)on control-planes.*audit-policy.yaml:/etc/audit/policy.yaml:ro'
   lacks: 'on cp1'
   exitCode: 0
+
+- files: [worker-and-etcd-tag.yaml]
+  command: run join/untimed --dry-run --config
+  answer: The worker joins with its flag and is counted, and etcd has the file's version.
+  has: '(?s)etcd 3\.5\.16.*joinder-worker-1.*4 Ready'
+  lacks: 'the settings for worker1|imageTag'
+  exitCode: 0
+
+- files: [worker-and-etcd-tag.yaml]
+  command: run join/untimed --dry-run --etcd-version 3.6.16 --config
+  answer: A flag takes precedence over the file.
+  has: 'etcd +3\.5\.16 +3\.6\.16'
+  exitCode: 0
+
+- files: [worker-and-etcd-tag.yaml]
+  command: run join/serial --dry-run --config
+  answer: Refused, because no node would get the worker's flag.
+  has: '(?s)settings for worker1.*join/untimed.*--ignore-extra-nodes'
+  exitCode: 2
+
+- files: [worker-and-etcd-tag.yaml]
+  command: explore join --dry-run --config
+  answer: The same for a search.
+  has: '--ignore-extra-nodes'
+  exitCode: 2
+
+- files: [worker-and-etcd-tag.yaml]
+  command: run join/serial --dry-run --ignore-extra-nodes --config
+  answer: The user has asked for a cluster without the worker.
+  has: 'the settings for worker1 +set +left out'
+  exitCode: 0
+
+- files: [worker-and-etcd-tag.yaml]
+  command: qualify v1.37.3 --against v1.36.3 --dry-run --config
+  answer: One test of a qualification joins all nodes of the file.
+  has: 'join/untimed'
+  exitCode: 0
+
+- files: [worker-without-endpoint.yaml]
+  command: lint
+  answer: The suggested command joins the worker, and no second control-plane node.
+  has: 'joinder run join/untimed --var controlPlanes=1 --config'
+  exitCode: 0
+
+- files: [refused-kubelet-flags.yaml]
+  answer: The kubelet gets the flags that it refuses.
+  has: '(?s)name: pod-infra-container-image.*name: cloud-provider'
+  exitCode: 0
+
+- files: [v1beta3-for-1.37.yaml]
+  command: run join/untimed --dry-run --config
+  answer: Refused, because kubeadm would never see the documents that it refuses.
+  has: 'kubeadm config migrate'
+  exitCode: 3

@@ -108,11 +108,6 @@
   lacks: 'warning'
   exitCode: 0
 
-- files: [lifecycle/upgrade]
-  command: run --dry-run --kubernetes v1.37
-  answer: Nothing is left of the upgrade.
-  has: 'upgrades from v1.37 to v1.37, not from v1.36'
-
 - files: [version-only-in-tasks.yaml]
   command: run --dry-run --kubernetes v1.35
   answer: Refused, because the nodes would have the default version.
@@ -183,3 +178,71 @@
   answer: The run would fail whatever kubeadm does.
   has: 'external etcd, which has 3 voters'
   exitCode: 3
+
+- files: [cluster-without-init.yaml]
+  answer: Refused, because its script would get the user's kubeconfig.
+  has: '(?s)`cluster.controlPlanes` would be ignored.*KUBECONFIG.*--> FILE:2:.*`init` or `create`'
+  exitCode: 3
+
+- files: [cluster-of-command.yaml]
+  answer: These keys apply to a watched cluster, whose versions are known after its creation.
+  has: 'e2e'
+  exitCode: 0
+
+- files: [when-before-any-cluster.yaml]
+  answer: Refused, because its only task would always be skipped.
+  has: '(?s)needs the version of Kubernetes.*--> FILE:4:'
+  exitCode: 3
+
+- files: [when-etcd-only.yaml]
+  answer: etcd alone has a version of etcd, but none of Kubernetes.
+  has: '(?s)--> FILE:4:.*--> FILE:5:'
+  lacks: 'FILE:6:'
+  exitCode: 3
+
+- files: [known-bad-without-error.yaml]
+  answer: Refused, because any failure of the task would pass.
+  has: '(?s)which error it accepts.*FILE:3:.*FILE:4:'
+  exitCode: 3
+
+- files: [lifecycle/upgrade]
+  command: run --dry-run --kubernetes v1.37
+  answer: Refused, because it would upgrade from 1.37 to 1.37.
+  has: '(?s)from v1.36 to v1.37, but the cluster would already start with v1.37.*--var'
+  exitCode: 2
+
+- files: [upgrade-from-variable.yaml]
+  command: run --dry-run --kubernetes v1.37.1
+  answer: The same if the flag sets a variable.
+  has: 'would already start with v1.37.1'
+  exitCode: 2
+
+- files: [bugs/foreign-pod-rolls-back]
+  command: run --dry-run --kubernetes v1.36
+  answer: The same if the flag sets the version after the upgrade.
+  has: 'would already start with v1.36'
+  exitCode: 2
+
+- files: [lifecycle/upgrade]
+  command: run --dry-run --kubernetes v1.37 --var to=v1.37
+  answer: The user has asked for both versions.
+  has: 'upgrade'
+  exitCode: 0
+
+- files: [bugs/rollback-loses-writes, lifecycle/upgrade]
+  command: run --dry-run --kubernetes v1.36.1
+  answer: One upgrade is written to keep its version, and the other still changes it.
+  has: 'upgrade'
+  exitCode: 0
+
+- files: [lifecycle/upgrade]
+  command: run --dry-run --kubelet /bin/true --etcd /bin/true
+  answer: Refused, because the new version would have the release's binaries.
+  has: '(?s)not that of --kubelet.*not that of --etcd.*--upgrade-image'
+  exitCode: 2
+
+- files: [lifecycle/upgrade]
+  command: run --dry-run --kubelet /bin/true --upgrade-image mine:1
+  answer: The user has said what replaces the binary.
+  has: 'upgrade'
+  exitCode: 0

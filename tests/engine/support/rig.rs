@@ -268,7 +268,11 @@ impl Rig {
     fn case_context(&self, plan: &Plan, run_id: &str, bus: &Bus, artifacts: &Path) -> CaseContext {
         CaseContext {
             topology: plan.topology.clone(),
-            images: self.images(plan),
+            // As in a real run, only the nodes of a watched cluster tell its versions.
+            images: match plan.watch {
+                Some(_) => ClusterImages::default(),
+                None => self.images(plan),
+            },
             // Any small file can stand for joinder's binary, because the fake nodes never execute it.
             overrides: FileOverrides {
                 joinder: Some(concat!(env!("CARGO_MANIFEST_DIR"), "/Cargo.toml").into()),

@@ -83,7 +83,9 @@ async fn qualify(directory: &TempDir, kubeadm: &str, budget: Duration) -> Qualif
         },
         ..ClusterOptions::default()
     };
-    let mut tests = load_tests(None, &cluster, &Durations::default()).unwrap();
+    let mut tests = load_tests(None, &cluster, &Durations::default())
+        .unwrap()
+        .tests;
     tests.retain(|test| test.workflow == "faults/disk-full");
 
     let old = Candidate::new(VERSION.into(), cluster.without_own_build());

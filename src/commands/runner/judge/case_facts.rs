@@ -1,8 +1,8 @@
 //! Everything that the result of a case depends on, as the judge has taken it from the events.
 
 use joinder_model::event::{
-    CasePlan, CheckId, ExpectationKey, Harm, Incident, IntentSource, Judgement, MissingFile,
-    Outcome, StepFailure, Verdict,
+    CasePlan, CheckId, ExpectationKey, Harm, Incident, IntentSource, Judgement, Outcome,
+    StepFailure, Substitution, Verdict,
 };
 use joinder_model::state::ClusterState;
 use joinder_system::clock::Stamp;
@@ -25,8 +25,8 @@ pub(in crate::runner) struct CaseFacts {
     pub(in crate::runner) fatal_violation: Option<String>,
     pub(super) has_seen_signal: bool,
     pub(super) pause: PauseState,
-    /// The files for lack of which the cluster went without settings of the user's configuration.
-    pub(super) missing_files: Vec<MissingFile>,
+    /// What was replaced or skipped of what the user has named, each once.
+    pub(super) substitutions: Vec<Substitution>,
     /// Whether the last clean-up has left something.
     pub(super) has_leftovers: bool,
 }

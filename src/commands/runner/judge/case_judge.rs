@@ -9,7 +9,7 @@ use super::ruling::{add_advice, may_be_known_bug};
 use super::running_task::RunningTask;
 use joinder_model::event::{
     CheckId, Event, EventRecord, Evidence, Harm, INVARIANTS_TASK, INVARIANTS_TASK_INDEX, Judgement,
-    Operation, Outcome, PauseChoice, Verdict, WatchNotice,
+    Operation, Outcome, PauseChoice, Substitution, Verdict, WatchNotice,
 };
 use joinder_model::state::ClusterState;
 use joinder_tasks::invariant::{InvariantChecker, InvariantVerdict};
@@ -145,8 +145,20 @@ impl Judge {
                 }
             }
             Event::ConfigAdapted { adaptation } => {
-                let missing_files = &adaptation.missing_files;
-                self.facts.missing_files.clone_from(missing_files);
+                let files = adaptation.missing_files.iter().cloned();
+                self.facts
+                    .substitutions
+                    .extend(files.map(Substitution::MissingFile));
+            }
+            Event::Substituted { substitution }
+                if !self.facts.substitutions.contains(substitution) =>
+            {
+                self.facts.substitutions.push((**substitution).clone());
+            }
+            // Each read has all writes so far.
+            Event::WritesReadBack { .. } => {
+                let substitutions = &mut self.facts.substitutions;
+                substitutions.retain(|it| !matches!(it, Substitution::UnreadWrites { .. }));
             }
             Event::Cleaned { leftovers, .. } => self.facts.has_leftovers = !leftovers.is_empty(),
             Event::StopRequested => self.facts.has_seen_signal = true,

@@ -5,7 +5,9 @@ use super::decided_task::{DecidedTask, TaskFailure, any_inconclusive, decide_tas
 use super::overload;
 use super::ruling::{CaseReview, FailedCheck, Ruling, add_advice, is_listed_by};
 use crate::runner::conclusion::Conclusion;
-use joinder_model::event::{CheckId, Harm, IntentSource, Judgement, MissingFile, Outcome, Verdict};
+use joinder_model::event::{
+    CheckId, Harm, IntentSource, Judgement, Outcome, Substitution, Verdict,
+};
 use joinder_model::state::ClusterState;
 use joinder_tasks::expect::{KnownBad, TaskPass};
 use joinder_tasks::invariant::Invariant;
@@ -46,7 +48,7 @@ impl CaseResult {
 #[derive(Debug)]
 pub(super) struct Decision {
     pub(super) result: CaseResult,
-    /// On invariants, damage, overload and missing files.
+    /// On invariants, damage, overload and substitutions.
     pub(super) case_verdicts: Vec<Judgement>,
     /// On the known bugs that did not show, each with its task.
     pub(super) absent_bugs: Vec<(Task, Judgement)>,
@@ -98,7 +100,7 @@ pub(super) fn decide_case(
         case_verdicts.push(overload::inconclusive_verdict(state));
     }
     if first_failure.is_none() && !stopped {
-        case_verdicts.extend(facts.missing_files.iter().map(judge_missing_file));
+        case_verdicts.extend(facts.substitutions.iter().map(judge_substitution));
     }
 
     let faults = facts.unhealed_faults.iter().map(|fault| &fault.judgement);
@@ -283,13 +285,24 @@ fn mention_intended_harm(verdicts: &mut [Judgement], finding: &Finding) {
     }
 }
 
-/// A case that went without a setting of the user's configuration has not shown that the configuration works.
-fn judge_missing_file(file: &MissingFile) -> Judgement {
+/// A case that went without something that the user has named has not shown that this works.
+fn judge_substitution(substitution: &Substitution) -> Judgement {
+    let (name, expected) = match substitution {
+        Substitution::MissingFile(_) => (
+            "config-complete",
+            "the nodes have each file that the configuration names",
+        ),
+        _ => (
+            "tested-as-asked",
+            "nothing that was asked for is replaced or skipped",
+        ),
+    };
+    let name = CheckId::invariant(None, name);
     Judgement::new(
-        CheckId::invariant(None, "config-complete"),
+        name,
         Verdict::Inconclusive,
-        "the nodes have each file that the configuration names",
-        file.describe(),
+        expected,
+        substitution.describe(),
     )
 }
 

@@ -29,6 +29,9 @@ pub struct ClusterSpec {
     /// The number of workers.
     #[serde(default)]
     pub workers: u8,
+    /// With [a configuration file](config-files.md#what-the-file-decides), the cluster has at least as many nodes of each role as that file.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub all_config_nodes: bool,
     /// Short for `endpoint`: `true` is `load-balancer`, and `false` is `first-node`.
     pub load_balancer: Option<bool>,
     /// Where nodes reach an API server: kubeadm's `controlPlaneEndpoint`. Default: `load-balancer` with more than one control-plane node,

@@ -8,6 +8,7 @@ use semver::{Op, Version, VersionReq};
 use serde::{Deserialize, Serialize};
 
 use super::as_text;
+use crate::event::Product;
 
 /// No minor version has had half as many patches.
 const MAX_PATCH: u64 = 200;
@@ -130,6 +131,30 @@ impl When {
     ) -> Option<String> {
         describe_unmet_constraint("kubernetes", self.kubernetes.as_ref(), kubernetes)
             .or_else(|| describe_unmet_constraint("etcd", self.etcd.as_ref(), etcd))
+    }
+
+    pub fn constraint(&self, product: Product) -> Option<&VersionConstraint> {
+        match product {
+            Product::Kubernetes => self.kubernetes.as_ref(),
+            Product::Etcd => self.etcd.as_ref(),
+        }
+    }
+
+    /// The product whose version is needed to decide the condition, and is not known.
+    pub fn find_unknown_version(
+        &self,
+        kubernetes: Option<&str>,
+        etcd: Option<&str>,
+    ) -> Option<Product> {
+        let mut unknown = None;
+        for (product, version) in [(Product::Etcd, etcd), (Product::Kubernetes, kubernetes)] {
+            match (self.constraint(product), version) {
+                (Some(constraint), Some(version)) if !constraint.matches(version) => return None,
+                (Some(_), None) => unknown = Some(product),
+                _ => {}
+            }
+        }
+        unknown
     }
 }
 

@@ -14,6 +14,7 @@ use crate::step::{
 };
 use joinder_cluster::node::{Node, Role, path};
 use joinder_cluster::{Cluster, ManifestError, retry_api_query};
+use joinder_model::event::Substitution;
 use joinder_system::stop::Stop;
 use joinder_system::wait::{WaitOptions, sample_until};
 
@@ -167,6 +168,14 @@ impl UpgradeProcedure<'_> {
                 "{}: the binary of --kubeadm is older than {}, so the upgrade replaces it",
                 node.name, self.version
             ));
+        }
+        if !is_new_enough && !self.context.images.is_upgrade_image_named {
+            self.context
+                .events
+                .record_substitution(Substitution::ReplacedBinary {
+                    program: "kubeadm".to_owned(),
+                    version: self.version.to_owned(),
+                });
         }
         Ok(is_new_enough)
     }

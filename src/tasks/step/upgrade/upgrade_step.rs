@@ -49,8 +49,8 @@ const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// ```
 ///
 /// The new version needs a node image. The step ends when each node is Ready, every process is the new version, and the static pods are those
-/// of the manifests. To continue a failed upgrade, repeat the step. The kubeadm of `--kubeadm` stays in use, unless it is older than the new
-/// version. The task's default `timeout` is 5 minutes, plus 5 for each control-plane node and 2 for each worker, and at least 10.
+/// of the manifests. To continue a failed upgrade, repeat the step. The kubeadm of `--kubeadm` stays in use; if it is older than the new
+/// version, it is replaced, and the case is inconclusive. The task's default `timeout` is 5 minutes, plus 5 for each control-plane node and 2 for each worker, and at least 10.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Upgrade {
