@@ -3,6 +3,7 @@
 mod artifacts;
 #[path = "../common/assertions.rs"]
 mod assertions;
+mod closed_terminal;
 mod cluster_options;
 mod command_line;
 mod commands;
@@ -26,5 +27,7 @@ mod repro;
 mod rerun;
 mod results;
 mod support;
+#[path = "../common/terminal.rs"]
+mod terminal;
 mod version_labels;
 mod wrapped_command;

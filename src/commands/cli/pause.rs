@@ -4,6 +4,7 @@ use std::io::{self, IsTerminal};
 use std::thread;
 
 use nix::sys::termios::{FlushArg, tcflush};
+use nix::unistd::{getpgrp, tcgetpgrp};
 use tokio::sync::oneshot;
 
 use super::{UsageError, stderr};
@@ -22,6 +23,14 @@ pub(super) fn check_can_pause(plans: &[&Plan]) -> Result<(), UsageError> {
     if !io::stdin().is_terminal() || !io::stderr().is_terminal() {
         return Err(UsageError(
             "--pause-on-failure needs a terminal as standard input and standard error; without one, use --retain to keep the cluster"
+                .to_owned(),
+        ));
+    }
+    // The kernel stops a background process that reads its terminal.
+    if tcgetpgrp(io::stdin()).is_ok_and(|foreground| foreground != getpgrp()) {
+        return Err(UsageError(
+            "--pause-on-failure cannot read the terminal from the background; run joinder in the foreground, as with `timeout --foreground`, \
+             or use --retain to keep the cluster"
                 .to_owned(),
         ));
     }

@@ -4,8 +4,10 @@ use std::fmt::Write as _;
 use std::fs::File;
 use std::io::{self, Write};
 use std::os::fd::AsFd;
+use std::os::unix::fs::FileTypeExt;
 
 use anyhow::Context;
+use nix::errno::Errno;
 use serde_json::Value;
 
 use super::{CommandResult, Exit, OutputFormat};
@@ -118,8 +120,11 @@ pub(super) fn print_verbatim(text: &str) -> CommandResult {
 
 /// Writes to the file descriptor of standard output directly, because Rust's `Stdout` ignores the error of a closed descriptor.
 fn write_to_descriptor(bytes: &[u8]) -> io::Result<()> {
-    let descriptor = io::stdout().as_fd().try_clone_to_owned()?;
-    File::from(descriptor).write_all(bytes)
+    stdout_as_file()?.write_all(bytes)
+}
+
+fn stdout_as_file() -> io::Result<File> {
+    io::stdout().as_fd().try_clone_to_owned().map(File::from)
 }
 
 /// Passes on output of another program, to the stream that it was written to.
@@ -134,14 +139,21 @@ pub(super) fn forward(pipe: Pipe, bytes: &[u8]) -> io::Result<()> {
     stdout.flush()
 }
 
-/// Turns the result of a write to standard output into the command's result. A reader that has stopped early, as with `| head`,
-/// is no failure.
+/// Turns the result of a write to standard output into the command's result. A reader that has stopped early, as with `| head`
+/// or a closed terminal, is no failure.
 pub(super) fn check_write(result: io::Result<()>) -> CommandResult {
     match result {
-        Err(error) if error.kind() != io::ErrorKind::BrokenPipe => {
+        Err(error) if error.kind() != io::ErrorKind::BrokenPipe && !is_closed_terminal(&error) => {
             let error = anyhow::Error::new(error).context("cannot write to standard output");
             Err(Exit::Unexpected.because(error))
         }
         _ => Ok(Exit::Passed),
     }
+}
+
+/// A failing disk gives the same error. `is_terminal` cannot tell them apart, because it is false once the terminal is closed.
+fn is_closed_terminal(error: &io::Error) -> bool {
+    let metadata = stdout_as_file().and_then(|file| file.metadata());
+    let is_device = metadata.is_ok_and(|metadata| metadata.file_type().is_char_device());
+    is_device && error.raw_os_error() == Some(Errno::EIO as i32)
 }

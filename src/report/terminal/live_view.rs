@@ -3,7 +3,7 @@
 use std::io::Write;
 
 use console::Term;
-use indicatif::{MultiProgress, ProgressBar, ProgressDrawTarget, ProgressStyle};
+use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 
 const UPDATES_PER_SECOND: u8 = 4;
 
@@ -24,8 +24,8 @@ impl TerminalSize {
 #[derive(Clone)]
 pub(crate) struct LiveView {
     term: Term,
-    progress: MultiProgress,
-    // One bar with all lines: separate bars would be drawn one by one, and mix old and new state.
+    // One bar with all lines: separate bars would be drawn one by one, and mix old and new state. A `MultiProgress` also panics once
+    // the terminal is closed.
     bar: ProgressBar,
 }
 
@@ -33,16 +33,14 @@ impl LiveView {
     /// Starts an area at the bottom of the terminal whose text can be replaced. It is a progress
     /// bar that shows nothing but its message, so that `indicatif` does the redrawing.
     pub(crate) fn new() -> Self {
-        let progress =
-            MultiProgress::with_draw_target(ProgressDrawTarget::stderr_with_hz(UPDATES_PER_SECOND));
-        let bar = progress.add(ProgressBar::new_spinner());
+        let target = ProgressDrawTarget::stderr_with_hz(UPDATES_PER_SECOND);
+        let bar = ProgressBar::with_draw_target(None, target);
         if let Ok(style) = ProgressStyle::with_template("{msg}") {
             bar.set_style(style);
         }
 
         Self {
             term: Term::stderr(),
-            progress,
             bar,
         }
     }
@@ -60,7 +58,7 @@ impl LiveView {
     pub(crate) fn print_above(&self, text: &str) {
         // Not `println`: it pads lines with spaces, which look wrong after resizing and when copied.
         // A write error is ignored: the artifacts contain everything.
-        self.progress
+        self.bar
             .suspend(|| drop(std::io::stderr().lock().write_all(text.as_bytes())));
     }
 
@@ -72,6 +70,5 @@ impl LiveView {
     /// Removes the changing lines.
     pub(crate) fn close(&self) {
         self.bar.finish_and_clear();
-        let _ = self.progress.clear();
     }
 }
