@@ -30,6 +30,7 @@ pub mod kubeadm;
 mod kubeconfig;
 mod load_balancer;
 mod load_balancer_backends;
+mod mount;
 mod name_clash;
 mod network;
 mod network_files;

@@ -1,8 +1,9 @@
 //! How one node differs from the others: all entries of a workflow's `cluster.nodes` that select it, taken together.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 
+use super::mount::{CopiedMount, mount_target};
 use super::node::{NodeFile, Role};
 use super::selector_term::{TermMatch, match_term};
 use joinder_model::workflow::{NodeSettings, OrderedMap, Scalar, Selector};
@@ -30,16 +31,35 @@ impl MergedNodeSettings {
         merged
     }
 
-    /// Merges one more entry into these settings. Its host name, variables and files replace earlier ones, and its mounts
-    /// and kubeadm patches are appended.
+    /// Merges one more entry into these settings. Its host name, variables, files and mounts replace earlier ones, and its
+    /// kubeadm patches are appended.
     fn add(&mut self, entry: &NodeSettings) {
         if entry.hostname.is_some() {
             self.hostname.clone_from(&entry.hostname);
         }
         self.env.extend(to_text_map(&entry.env));
         self.files.extend(to_text_map(&entry.files));
+        for target in entry.mounts.iter().filter_map(|mount| mount_target(mount)) {
+            self.mounts
+                .retain(|earlier| mount_target(earlier) != Some(target));
+        }
         self.mounts.extend_from_slice(&entry.mounts);
         self.kubeadm.extend(entry.kubeadm.clone());
+    }
+
+    /// The mounts that the engine makes.
+    pub(crate) fn binds(&self) -> Vec<String> {
+        let mut binds = self.mounts.clone();
+        binds.retain(|mount| CopiedMount::parse(mount).is_none());
+        binds
+    }
+
+    /// The mounts that are copied into the node.
+    pub(crate) fn copies(&self) -> BTreeSet<CopiedMount> {
+        self.mounts
+            .iter()
+            .filter_map(|mount| CopiedMount::parse(mount))
+            .collect()
     }
 
     /// Returns the files to write into the node before it starts: the workflow's own files, of which scripts are made

@@ -162,6 +162,7 @@ impl<'a> Provisioner<'a> {
             address,
             pod_name_server,
             pods: pod_network(node.index, self.network.subnet, self.pod_ranges),
+            copies: settings.copies(),
             container: self.node_container(node, settings),
             overrides: self.options.overrides.clone(),
             files,
@@ -232,13 +233,13 @@ impl<'a> Provisioner<'a> {
         ContainerSpec {
             name: node.name.clone(),
             hosts: self.hosts_entries(settings.hostname.as_deref().unwrap_or(&node.name)),
+            binds: settings.binds(),
             hostname: settings.hostname,
             capabilities,
             name_server: self.is_offline().then_some(OFFLINE_NAME_SERVER),
             image: self.options.images.for_nodes().to_owned(),
             labels: self.node_labels(node),
             env,
-            binds: settings.mounts,
             network,
             second_network,
             ..ContainerSpec::default()

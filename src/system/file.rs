@@ -3,10 +3,23 @@
 use std::fs::{self, File, OpenOptions, Permissions};
 use std::io::{self, Write};
 use std::os::unix::fs::{OpenOptionsExt, PermissionsExt};
-use std::path::Path;
+use std::path::{Component, Path, PathBuf};
 
 use nix::fcntl::OFlag;
 use tempfile::NamedTempFile;
+
+/// Turns `/a/../b/` into `/b`, without looking at any file.
+pub fn resolve_parent_components(path: &Path) -> PathBuf {
+    let mut resolved = PathBuf::new();
+    for component in path.components() {
+        if component == Component::ParentDir {
+            resolved.pop();
+        } else {
+            resolved.push(component);
+        }
+    }
+    resolved
+}
 
 /// Writes `bytes` to `path` with the given mode, through a temporary file in the same folder and a rename.
 ///

@@ -8,6 +8,7 @@ mod cluster_options;
 mod command_line;
 mod commands;
 mod config_files;
+mod copied_mounts;
 #[path = "../common/docker_responses.rs"]
 mod docker_responses;
 mod engine_choice;

@@ -10,6 +10,7 @@ use super::document::{Document, KUBELET_FLAGS};
 use super::read::{ConfigFile, Format};
 use crate::Topology;
 use crate::kubeadm::overrides::{CLUSTER_CONFIGURATION, INIT_CONFIGURATION, JOIN_CONFIGURATION};
+use crate::mount::COPY_OPTION;
 use crate::node::{Role, path};
 use joinder_model::workflow::{NodeSettings, Selector, SelectorTerm};
 
@@ -19,7 +20,7 @@ const ROLES: [Role; 2] = [Role::ControlPlane, Role::Worker];
 const KEYS_SHARED_WITH_JOIN: [&str; 3] = ["nodeRegistration", "patches", "timeouts"];
 
 /// Each node writes its own data here. Nodes that shared one of these directories would overwrite each other's.
-const STATE_DIRECTORIES: [&str; 6] = [
+pub(super) const STATE_DIRECTORIES: [&str; 6] = [
     path::ETCD_DATA,
     path::PKI_DIR,
     "/etc/kubernetes/manifests",
@@ -28,7 +29,7 @@ const STATE_DIRECTORIES: [&str; 6] = [
     "/var/log/pods",
 ];
 /// The settings of a `ClusterConfiguration` that move such a directory.
-const STATE_DIRECTORY_SETTINGS: [&str; 2] = ["/etcd/local/dataDir", "/certificatesDir"];
+pub(super) const STATE_DIRECTORY_SETTINGS: [&str; 2] = ["/etcd/local/dataDir", "/certificatesDir"];
 
 impl ConfigFile {
     /// The mounts of the file's own nodes, and of the added ones. Only a `Cluster` file of the tool kind has any.
@@ -220,7 +221,9 @@ fn mount_on(nodes: Vec<SelectorTerm>, mount: &str) -> NodeSettings {
 fn remove_mount(settings: &mut [NodeSettings], nodes: &[SelectorTerm], mount: &str) {
     for entry in settings {
         if entry.nodes.0.iter().all(|node| nodes.contains(node)) {
-            entry.mounts.retain(|other| other != mount);
+            entry
+                .mounts
+                .retain(|other| other.trim_end_matches(COPY_OPTION) != mount);
         }
     }
 }

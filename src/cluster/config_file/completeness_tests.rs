@@ -41,15 +41,24 @@ fn mounts(targets: &[&str]) -> String {
 
 #[test]
 fn added_nodes_get_the_mounts_of_the_only_node_except_for_its_own_data() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let source = directory.path().display().to_string();
     let node = mounts(&[
         "/etc/audit",
         "/var/lib/etcd",
         "/var/lib/kubelet/config.json",
-    ]);
+    ])
+    .replace("/usr", &source);
 
     let result = translate_into_five_nodes(&format!("{KIND}nodes: [{{{node}}}]"));
 
-    let shared = ["/usr:/etc/audit", "/usr:/var/lib/kubelet/config.json"];
+    let [data, audit, login] = [
+        "/var/lib/etcd:copy",
+        "/etc/audit",
+        "/var/lib/kubelet/config.json:copy",
+    ]
+    .map(|target| format!("{source}:{target}"));
+    let shared = [audit.as_str(), login.as_str()];
     // A task may add the fourth control-plane node.
     for (role, number) in [
         (Role::ControlPlane, 2),
@@ -60,7 +69,7 @@ fn added_nodes_get_the_mounts_of_the_only_node_except_for_its_own_data() {
     }
     assert_eq!(
         settings_of(&result, Role::ControlPlane, 1).mounts,
-        ["/usr:/var/lib/etcd", shared[0], shared[1]]
+        [data.as_str(), shared[0], shared[1]]
     );
     let settings = result.report.to_record().settings;
     assert!(

@@ -48,13 +48,13 @@ fn hosts_in_documents(documents: &str) -> Vec<WrittenHost> {
 }
 
 /// Parses kubeadm's documents as patches. The result is empty if they have a mistake.
-fn parse_documents(documents: &str) -> Vec<Value> {
+pub(super) fn parse_documents(documents: &str) -> Vec<Value> {
     let overrides = KubeadmOverrides::from_documents(Some(documents)).unwrap_or_default();
     overrides.merges
 }
 
 /// Returns the ranges of the test cluster's pods, Services and nodes.
-fn own_ranges(topology: &Topology) -> Vec<IpNet> {
+pub(super) fn own_ranges(topology: &Topology) -> Vec<IpNet> {
     let PodSubnets(pod_subnets) = &topology.pod_subnets;
     let mut ranges = Vec::new();
     for subnet in pod_subnets {
@@ -79,7 +79,7 @@ fn own_ranges(topology: &Topology) -> Vec<IpNet> {
 }
 
 /// Returns whether an address or a host name points to a machine outside the test cluster.
-fn is_foreign(host: &WrittenHost, own_ranges: &[IpNet], topology: &Topology) -> bool {
+pub(super) fn is_foreign(host: &WrittenHost, own_ranges: &[IpNet], topology: &Topology) -> bool {
     if host.is_local_or_service() {
         return false;
     }

@@ -16,6 +16,7 @@ use joinder_model::workflow::file::{YamlNode, YamlValue};
 use joinder_model::workflow::{
     ClusterSpec, IpFamily, NodeSettings, NodeVersion, Selector, SelectorTerm,
 };
+use joinder_system::file::resolve_parent_components;
 
 const PATCHES: &str = "kubeadmConfigPatches";
 const JSON_PATCHES: &str = "kubeadmConfigPatchesJSON6902";
@@ -424,7 +425,8 @@ impl KindCluster<'_> {
         let is_read_only = settings["readOnly"] == true;
         let mode = if is_read_only { ":ro" } else { "" };
         let from = absolute(from).ok()?;
-        Some(format!("{}:{to}{mode}", from.display()))
+        let to = resolve_parent_components(Path::new(to));
+        Some(format!("{}:{}{mode}", from.display(), to.display()))
     }
 
     /// Adds the patches in `owner`, which is the whole cluster or the entry of the node with this `selector`.

@@ -15,6 +15,7 @@ mod cluster_api;
 mod completeness_tests;
 mod conflicts;
 mod container_settings;
+mod copied_mounts;
 mod document;
 mod etcd_proxy;
 #[cfg(test)]
@@ -45,7 +46,6 @@ mod versions;
 mod yaml_to_json;
 
 pub use change_report::ConfigReport;
-pub use inline::{find_foreign_hosts, is_path};
 pub use inline_checks::{InlineMistakes, check_inline_documents};
 pub use read::{ConfigFile, Format};
 pub use topology_settings::ClusterSize;

@@ -12,6 +12,7 @@ use super::document::{
 };
 use super::yaml_to_json::Reader;
 use crate::kubeadm::api_versions::{FLAG_LISTS, remove_value};
+use crate::mount::{mount_target, overlaps};
 use crate::node::path::PKI_DIR;
 use joinder_model::workflow::NodeSettings;
 
@@ -312,18 +313,13 @@ fn mounts_over(settings: &NodeSettings, path: &Path) -> bool {
         .iter()
         .filter(|mount| !lacks_source(mount))
         .filter_map(|mount| mount_target(mount))
-        .any(|target| target.starts_with(path) || path.starts_with(target))
+        .any(|target| overlaps(target, path))
 }
 
 /// The engine would mount an empty directory. A source that is no absolute path is the name of a volume.
 fn lacks_source(mount: &str) -> bool {
     let source = Path::new(mount.split(':').next().unwrap_or_default());
     source.is_absolute() && !source.exists()
-}
-
-/// Returns `TO` of `FROM:TO[:ro]`.
-fn mount_target(mount: &str) -> Option<&Path> {
-    mount.split(':').nth(1).map(Path::new)
 }
 
 /// Returns the `extraVolumes` of the component whose `extraArgs` are at the pointer `flag_list`.

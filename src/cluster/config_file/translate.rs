@@ -6,6 +6,7 @@ use super::added_nodes::joining_nodes;
 use super::address_translator::{AddressTranslator, find_node};
 use super::change_report::ConfigReport;
 use super::container_settings::{adapt_etcd, adapt_to_containers};
+use super::copied_mounts::check_and_report_copies;
 use super::document::Document;
 use super::etcd_proxy::bypass_proxy_for_etcd;
 use super::needed_files::ProvidedFiles;
@@ -31,6 +32,7 @@ impl ConfigFile {
     ) -> Result<(), Problems> {
         self.report_missing_mounts(spec, topology, report);
         self.add_kind_settings(spec, topology, report);
+        check_and_report_copies(spec, topology, report).map_err(|problem| self.error(problem))?;
 
         let mut documents = self.documents_for_nodes(topology, report);
         let pod_subnets = self.fit_pod_ranges(&mut documents, topology, network, report)?;
@@ -131,6 +133,7 @@ impl ConfigFile {
     ) {
         let mut node_settings = self.mounts_with_added_nodes(topology, report);
         node_settings.retain(|settings| selects_any_node(topology, &settings.nodes));
+        self.copy_mounts_of_cluster_data(&mut node_settings, spec);
         prepend_node_settings(spec, node_settings);
 
         // The file only has versions for the nodes that differ from its image. They are useless with another image.

@@ -3,6 +3,7 @@
 //! A node is ready when containerd's CRI answers, not when its socket exists. The socket opens earlier, and kubeadm would fail
 //! in between.
 
+use std::collections::BTreeSet;
 use std::io;
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -11,11 +12,13 @@ use std::time::Duration;
 use tokio_util::sync::CancellationToken;
 
 use super::connection::{Node, NodeIdentity};
+use super::copy_archive::pack_at;
 use super::initial_files::{self, FileOverrides, NodeFile};
 use super::node_error::{NodeError, Result};
 use super::pod_network::PodNetwork;
 use super::{path, permissions};
 use crate::agent_client::AgentError;
+use crate::mount::CopiedMount;
 use joinder_containers::engine::{ContainerEngine, ContainerSpec, Tar};
 use joinder_model::event::Role;
 use joinder_system::wait::{Attempt, WaitError, WaitOptions, wait};
@@ -49,6 +52,7 @@ pub struct NodePlan {
     pub overrides: FileOverrides,
     /// Additional files.
     pub files: Vec<NodeFile>,
+    pub copies: BTreeSet<CopiedMount>,
 }
 
 impl NodePlan {
@@ -111,6 +115,11 @@ impl Node {
             .map_err(|source| NodeError::files(&plan.name, source))?;
 
         engine.create_container(&spec).await?;
+        for copy in &plan.copies {
+            let packed = pack_at(&copy.source, &copy.target)
+                .map_err(|source| NodeError::host_file(&copy.source, source))?;
+            engine.upload_archive(&plan.name, packed.tar.into()).await?;
+        }
         engine.upload_archive(&plan.name, archive).await?;
         engine.start_container(&plan.name).await?;
         Ok(())

@@ -7,6 +7,8 @@ use std::path::{Component, Path, PathBuf};
 
 use tar::{Builder, EntryType, Header};
 
+use joinder_system::size::human_size;
+
 /// The error for devices, FIFOs and sockets.
 const NOT_FILE_OR_FOLDER: &str = "neither a file nor a directory";
 
@@ -27,14 +29,49 @@ pub(super) struct Packed {
 /// Packs a file or folder so that it unpacks to `dir/name`. `dir` is created, for root only.
 pub(super) fn pack_into_new_dir(from: &Path, dir: &str, name: &str) -> io::Result<Packed> {
     let dir = dir.trim_start_matches('/');
-    let mut header = Header::new_gnu();
-    header.set_entry_type(EntryType::Directory);
-    header.set_mode(0o700);
-    header.set_size(0);
+    let mut tar = Builder::new(Vec::new());
+    append_new_dir(&mut tar, dir, 0o700)?;
+    append_tree(tar, from, dir, name)
+}
+
+/// Packs a file or folder so that it unpacks to `to`. The folders above it are created.
+pub(super) fn pack_at(from: &Path, to: &Path) -> io::Result<Packed> {
+    let to = to.to_string_lossy();
+    let name = to.trim_matches('/');
 
     let mut tar = Builder::new(Vec::new());
-    tar.append_data(&mut header, format!("{dir}/"), io::empty())?;
-    append_tree(tar, from, dir, name)
+    for (end, _) in name.match_indices('/') {
+        append_new_dir(&mut tar, &name[..end], 0o755)?;
+    }
+    append_tree(tar, from, "", name)
+}
+
+fn append_new_dir(tar: &mut Builder<Vec<u8>>, dir: &str, mode: u32) -> io::Result<()> {
+    let mut header = Header::new_gnu();
+    header.set_entry_type(EntryType::Directory);
+    header.set_mode(mode);
+    header.set_size(0);
+    tar.append_data(&mut header, format!("{dir}/"), io::empty())
+}
+
+/// Checks that a file or folder can be packed, and that its files have at most `max_bytes` in total.
+pub(crate) fn check_can_pack(from: &Path, max_bytes: u64) -> io::Result<()> {
+    let mut total_bytes = 0;
+    let mut pending = vec![PendingEntry::top(from, "")?];
+    while let Some(entry) = pending.pop() {
+        if entry.metadata.is_dir() {
+            pending.extend(list_children(&entry)?);
+        } else if entry.metadata.is_file() {
+            File::open(&entry.host_path)?;
+            total_bytes += entry.metadata.len();
+        }
+
+        if total_bytes > max_bytes {
+            let message = format!("it is larger than {}", human_size(max_bytes));
+            return Err(io::Error::new(io::ErrorKind::FileTooLarge, message));
+        }
+    }
+    Ok(())
 }
 
 /// Packs a file or folder so that it unpacks to `dir/name`. `dir` itself is not changed.

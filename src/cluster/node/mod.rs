@@ -28,6 +28,7 @@ pub(crate) use clock_check::ClockMismatch;
 pub(crate) use connection::NodeIdentity;
 pub use connection::{ContainerProblem, Node};
 pub use copy::{copy_from_container, copy_into_container};
+pub(crate) use copy_archive::check_can_pack;
 pub(super) use disks::disk_files;
 pub use dry_run::DryRunEngine;
 pub use dynamic_linking::{IS_STATIC, STATIC_INSTALL_COMMAND};

@@ -59,6 +59,8 @@ pub const ETCD_OVERRIDE: &str = "/kind/override/etcd";
 pub(crate) const KUBEADM_OVERRIDE_MARK: &str = "/kind/override/has-kubeadm";
 /// Where files are staged on their way in or out; the engine's archives include this folder.
 pub(crate) const STAGING_DIR: &str = "/kind/copy";
+/// These are empty at each start of a node.
+pub(crate) const TMPFS_DIRS: [&str; 2] = ["/tmp", "/run"];
 
 // Kubernetes' and containerd's paths
 

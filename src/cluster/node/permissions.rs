@@ -31,7 +31,7 @@ pub(super) fn configure_kubernetes_node(spec: &mut ContainerSpec, host: &EngineH
 
     // the kubelet watches the kernel's log for out-of-memory kills, and exits if it cannot
     spec.devices = vec!["/dev/kmsg".into()];
-    spec.tmpfs = vec!["/tmp".into(), "/run".into()];
+    spec.tmpfs = path::TMPFS_DIRS.map(str::to_owned).into();
     // containerd keeps its overlayfs layers in `/var`, and cannot stack them on the engine's overlayfs
     spec.volumes = vec!["/var".into()];
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::fs::File;
 use std::io;
-use std::path::{Component, Path, PathBuf};
+use std::path::{Path, PathBuf};
 
 use flate2::Compression;
 use flate2::write::GzEncoder;
@@ -11,6 +11,7 @@ use sha2::{Digest, Sha256};
 use tempfile::NamedTempFile;
 
 use super::error::PodsError;
+use joinder_system::file::resolve_parent_components;
 
 pub(super) struct Inputs {
     /// A compressed archive in which each file is named after its absolute path.
@@ -62,17 +63,8 @@ fn append(
 
 /// Turns an absolute path into the name of an archive entry, by dropping the leading `/` and resolving each `..`.
 fn name_in_archive(absolute_path: &Path) -> PathBuf {
-    let mut name = PathBuf::new();
-    for component in absolute_path.components() {
-        match component {
-            Component::Normal(part) => name.push(part),
-            Component::ParentDir => {
-                name.pop();
-            }
-            Component::RootDir | Component::CurDir | Component::Prefix(_) => {}
-        }
-    }
-    name
+    let resolved = resolve_parent_components(absolute_path);
+    resolved.components().skip(1).collect()
 }
 
 fn digest_of(path: &Path) -> io::Result<String> {

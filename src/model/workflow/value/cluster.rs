@@ -111,7 +111,7 @@ pub struct NodeSettings {
     /// Files that exist before the node boots: the text for each absolute path. A path that ends with `/` is an empty directory.
     #[serde(default, skip_serializing_if = "OrderedMap::is_empty")]
     pub files: OrderedMap<Scalar>,
-    /// Files or directories of the engine's machine, as `FROM:TO` or `FROM:TO:ro`. If `FROM` begins with `.`, it is relative to the workflow.
+    /// Files or directories of the engine's machine, as `FROM:TO` or `FROM:TO:ro`; `FROM:TO:copy` gives each node a copy. If `FROM` begins with `.`, it is relative to the workflow.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub mounts: Vec<String>,
     /// Changes to their `InitConfiguration` or `JoinConfiguration`, after those of the cluster.
