@@ -84,6 +84,9 @@ mod tests {
             (r#"["--certificate-key","§"]"#, HEX),
             ("Authorization: Bearer §", "byname5byname5byname5"),
             ("https://user:§@proxy.example:3128/", "by-name-6"),
+            ("git clone https://§@git.example/a.git", "as-user-1"),
+            ("https://§@git.example:8443/a@b", "as-user-2"),
+            ("\"nats://§:@queue.example\"", "as-user-3"),
             (
                 "a: |\n  -----BEGIN PRIVATE KEY-----§-----END PRIVATE KEY-----\nb: c",
                 "\n  AAAA\n  BBBB\n  ",
@@ -148,6 +151,8 @@ mod tests {
             "docker run --user www-data:www-data -u 1000:1000; kubectl --user system:kube-scheduler",
             r#"{"auth": "anonymous"} --client-cert-auth=true, use --token, otherwise ["--token","--v=5678"]"#,
             "topologyKey=kubernetes.io/hostname https://10.213.0.11:2380 ssh://git@example.org",
+            "git+ssh://ec2-user@example.org https://me@example.org https://$TOKEN@example.org unix://@containerd",
+            "docker://kube-proxy@sha256:abc https://example.org?mail=me@example.org https://example.org/@scope",
         ] {
             assert!(matches!(mask(text), Cow::Borrowed(_)), "{}", mask(text));
         }

@@ -7,7 +7,7 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 
 use super::ordinary_values::{
-    is_ordinary_in_text, is_placeholder, reads_like_a_flag, reads_like_a_message,
+    is_harmless_value, is_ordinary_in_text, is_placeholder, reads_like_a_flag, reads_like_a_message,
 };
 use super::replacement::{MASK, mask_ranges, shift_range};
 use super::secret_names::{NAME_HINTS, is_flag, is_in_capitals, is_secret_name, takes_login};
@@ -60,10 +60,10 @@ fn find_next_word(text: &str, search_start: usize) -> Option<Range<usize>> {
 /// a secret.
 fn find_secret_after_word(text: &str, word: &Range<usize>) -> Option<Range<usize>> {
     let after_word = &text[word.end..];
-    let secret = match find_url_password(after_word) {
-        Some(password) => password,
-        None => find_secret_value(&text[word.clone()], after_word)?,
-    };
+    let name = &text[word.clone()];
+    let secret = find_url_password(after_word)
+        .or_else(|| find_url_token(name, after_word))
+        .or_else(|| find_secret_value(name, after_word))?;
     Some(shift_range(secret, word.end))
 }
 
@@ -102,6 +102,19 @@ fn find_url_password(after_scheme: &str) -> Option<Range<usize>> {
     let (password, _host) = first_word(&after_scheme[start..]).rsplit_once('@')?;
     let is_secret = !password.is_empty() && password != MASK && !is_placeholder(password);
     is_secret.then(|| start..start + password.len())
+}
+
+/// Finds the position of the user in `://user@host` or `://user:@host`. Without a password, that is usually a token.
+fn find_url_token(scheme: &str, after_scheme: &str) -> Option<Range<usize>> {
+    let after_slashes = after_scheme.strip_prefix("://")?;
+    let (login, host) = take_url_authority(after_slashes).split_once('@')?;
+    let user = login.trim_end_matches(':');
+
+    let is_one_word = user.chars().all(|c| is_name_char(c) || ".~%+=".contains(c));
+    // SSH never takes a token there, and `docker://NAME@sha256:…` is an image.
+    let is_name = scheme == "ssh" || host.starts_with("sha256:");
+    let start = "://".len();
+    (is_one_word && !is_name && !is_harmless_value(user)).then(|| start..start + user.len())
 }
 
 /// Returns `user:password@host` of `user:password@host/path`.
