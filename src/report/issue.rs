@@ -291,6 +291,13 @@ impl Failure<'_> {
         text
     }
 
+    fn hide_private_values(&self, text: &str) -> String {
+        match &self.case.recorded_plan {
+            Some(plan) => plan.private.hide_in(text),
+            None => text.to_owned(),
+        }
+    }
+
     fn write_what_happened(&self, text: &mut String) {
         text.push_str("#### What happened?\n\n");
 
@@ -298,6 +305,10 @@ impl Failure<'_> {
             // Those rows are for the one who has the run's directory.
             account.next.clear();
             account.location = None;
+            // The layout wraps and cuts long values, which then would not be found.
+            for text in account.texts_mut() {
+                *text = self.hide_private_values(text);
+            }
             text.push_str(&code_block(&account.to_text()));
         }
     }
@@ -313,7 +324,11 @@ impl Failure<'_> {
                 None => "every command succeeds".to_owned(),
             };
             if !requirements.contains(&requirement) {
-                let _ = writeln!(text, "- {}", escape_markdown(&requirement));
+                let _ = writeln!(
+                    text,
+                    "- {}",
+                    escape_markdown(&self.hide_private_values(&requirement))
+                );
                 requirements.push(requirement);
             }
         }
@@ -333,7 +348,7 @@ impl Failure<'_> {
                 "| {} | {} | {} |",
                 human_duration(row.time.since(self.case.time_origin)),
                 self.quote(row.node),
-                row.markdown
+                self.hide_private_values(&row.markdown)
             );
         }
 
@@ -400,7 +415,7 @@ impl Failure<'_> {
             last_lines.push(line, MAX_KUBEADM_LINES);
         }
 
-        let output = last_lines.to_texts().join("\n");
+        let output = self.hide_private_values(&last_lines.to_texts().join("\n"));
         let _ = writeln!(
             text,
             "\nThe last lines of kubeadm on {}:\n\n{}",

@@ -6,10 +6,12 @@ use serde_json::{Value, json};
 
 use crate::account::account_of;
 use crate::ci::junit;
-use joinder_model::event::{CasePlan, ENFORCE_FLAG, PauseChoice, UsedImage};
+use joinder_model::event::{
+    CasePlan, ENFORCE_FLAG, PauseChoice, UsedImage, replace_masks_in_documents,
+};
 use joinder_model::state::{Case, CaseStatus};
 use joinder_model::text::style::one_line;
-use joinder_model::workflow::{insert_address_templates, to_yaml};
+use joinder_model::workflow::{escape_workflow, insert_address_templates, templates_to_yaml};
 use joinder_system::secret::MASK;
 use joinder_system::shell::quoted;
 
@@ -35,17 +37,20 @@ pub fn is_repro_in_artifacts(file: &Path) -> bool {
 pub(super) fn render_repro(case: &Case) -> Option<String> {
     let plan = case.recorded_plan.as_deref().filter(|_| has_repro(case))?;
 
-    let mut workflow = plan.plannable_workflow();
+    let mut workflow = plan.workflow.clone();
     if !plan.env.is_empty() {
         workflow["env"] = json!(plan.env);
     }
+    let mut workflow = escape_workflow(&workflow);
+    plan.private.insert_templates(&mut workflow);
     pin_cluster(&mut workflow, plan);
     pin_tasks(&mut workflow, plan, case.seed);
 
     let header = describe(case, plan, &workflow).into_iter();
     let header: String = header.map(|line| one_line(&line) + "\n").collect();
     let header = insert_address_templates(&header, &plan.chosen_addresses);
-    Some(header + &to_yaml(&workflow, &plan.chosen_addresses))
+    replace_masks_in_documents(&mut workflow);
+    Some(header + &templates_to_yaml(&workflow, &plan.chosen_addresses))
 }
 
 /// Writes down what flags and the choice of the image have decided, and leaves the subnet to the next machine.
@@ -57,9 +62,10 @@ fn pin_cluster(workflow: &mut Value, plan: &CasePlan) {
         return;
     };
 
-    if plan.has_image_flag || cluster["image"].is_string() {
+    let has_image_template = plan.private.templates.contains_key("/cluster/image");
+    if plan.has_image_flag || (cluster["image"].is_string() && !has_image_template) {
         cluster["image"] = json!(image.name);
-    } else {
+    } else if !has_image_template {
         if !image.kubernetes.is_empty() {
             cluster["kubernetes"] = json!(image.kubernetes);
         }
@@ -108,11 +114,20 @@ fn is_patch_of(version: &str, minor: &str) -> bool {
 fn describe(case: &Case, plan: &CasePlan, workflow: &Value) -> Vec<String> {
     let file = Path::new(&case.file).file_name().unwrap_or_default();
     let mut lines = vec![format!("{SIGNATURE}{}:", file.display())];
-    lines.extend(account_of(case).map(|account| format!("#   {}", account.title())));
+    lines.extend(
+        account_of(case).map(|account| format!("#   {}", plan.private.hide_in(&account.title()))),
+    );
 
     let mut command = vec!["joinder run".to_owned(), REPRO_FILE.to_owned()];
     command.extend(list_flags(plan));
     lines.push(format!("# To run it: {}", command.join(" ")));
+    if !plan.private.env.is_empty() {
+        let names: Vec<&str> = plan.private.env.keys().map(String::as_str).collect();
+        lines.push(format!(
+            "# It needs these environment variables: {}",
+            names.join(", ")
+        ));
+    }
 
     let missing = list_missing_parts(case, plan, workflow);
     if !missing.is_empty() {
@@ -144,7 +159,8 @@ fn list_missing_parts(case: &Case, plan: &CasePlan, workflow: &Value) -> Vec<Str
     }
     let is_own = |image: &&UsedImage| image.custom_id.is_some();
     if let Some(image) = plan.node_image.as_deref().filter(is_own) {
-        parts.push(format!("the own node image {}", image.name));
+        let name = plan.private.hide_in(&image.name);
+        parts.push(format!("the own node image {name}"));
     }
     if let Some(image) = plan.upgrade_image.as_deref().filter(is_own) {
         parts.push(format!(
@@ -175,10 +191,7 @@ fn list_missing_parts(case: &Case, plan: &CasePlan, workflow: &Value) -> Vec<Str
             ));
         }
     }
-    if (json!([plan.workflow, plan.env]))
-        .to_string()
-        .contains(MASK)
-    {
+    if workflow.to_string().contains(MASK) {
         parts.push("secrets; put values for a test where it says `redacted`".to_owned());
     }
     if case

@@ -63,7 +63,7 @@ fn strip_colour_codes(sequence: &str) -> Option<&str> {
 }
 
 /// Whether this is a control character, a zero-width or direction mark, or a code point that is no character.
-pub(super) fn is_invisible(c: char) -> bool {
+pub fn is_invisible(c: char) -> bool {
     let is_format_character = matches!(
         c,
         '\u{ad}' // soft hyphen

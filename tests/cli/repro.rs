@@ -138,3 +138,90 @@ fn two_values_of_a_variable_and_a_pause_without_a_terminal_are_refused() {
         assert_contains(&stderr_of(&output), advice);
     }
 }
+
+const PRIVATE_WORKFLOW: &str = r#"version: 2
+vars: {url: "{{ .env.HOOK }}/send", channel: builds}
+env: {OWN: "{{ .env.SHORT }}", PATH: "{{ .env.PATH }}:/opt/tools", PLAIN: plain, API: 192.0.2.41}
+cluster:
+  kubeadm: |
+    kind: ClusterConfiguration
+    apiServer: {certSANs: [api.payments.corp.example, 192.0.2.41, vault-7, localhost]}
+tasks:
+- name: notify
+  timeout: "{{ .env.SHORT }}0s"
+  cmd: sh
+  args:
+  - -c
+  - echo "$0 $1 $2 $3 $OWN" >seen; echo "no answer from $0 at 192.0.2.41"; exit 1
+  - "{{ .vars.url }}#{{ .vars.channel }}"
+  - '{{ if .env.HOOK }}{{ index .env "SHORT" | printf "%s-%s" .env.PLAIN }}{{ end }}'
+  - "{{ .env.API_TOKEN }}"
+  - "{{ .env.OWN }}"
+  - "{{ .cluster.cp1.address }}"
+"#;
+
+fn run_with_env(machine: &Machine, file: &str, env: &[(&str, &str)]) -> Output {
+    let env = [env, &[("PATH", "/usr/bin:/bin")]].concat();
+    let mut command = machine.command(&["run", file, "--artifacts", "out"], &env);
+    command.output().expect("joinder starts")
+}
+
+#[test]
+fn it_keeps_templates_of_the_environment_and_has_no_foreign_host() {
+    let mine = machine();
+    mine.write("a.yaml", PRIVATE_WORKFLOW);
+    // It is longer than a line of the summary.
+    let hook = format!("https://hooks.example/{}", "madeUp9x7Kq2/".repeat(12));
+    let env = [
+        ("HOOK", hook.as_str()),
+        ("SHORT", "7"),
+        ("API_TOKEN", "Zq16ciJobTok9"),
+        ("UNUSED", "notify"),
+    ];
+    assert_exit_code(&run_with_env(&mine, "a.yaml", &env), 100);
+
+    let repro = fs::read_to_string(mine.home.path().join("out/repro.yaml")).unwrap();
+    let issue = stdout_of(&joinder_on(&mine, "report out --issue"));
+
+    assert_contains(&issue, &repro);
+    for private in ["madeUp", "Zq16", "/usr/bin", "payments", "192.0.2", "vault"] {
+        assert!(!issue.contains(private), "{private} is in {issue}");
+    }
+    assert_contains(
+        &repro,
+        "# It needs these environment variables: API_TOKEN, HOOK, PATH, SHORT\n",
+    );
+    assert!(!repro.contains("redacted"), "{repro}");
+    assert_contains(&repro, "timeout: \"{{ .env.SHORT }}0s\"");
+    assert_contains(&repro, ".test, {{ .cluster.subnet.ipv4Prefix }}.");
+
+    let theirs = machine();
+    theirs.write("repro.yaml", &repro);
+    assert_exit_code(&run_with_env(&theirs, "repro.yaml", &[]), 3);
+    let env = [("HOOK", "hook"), ("SHORT", "8"), ("API_TOKEN", "token")];
+    assert_exit_code(&run_with_env(&theirs, "repro.yaml", &env), 100);
+    assert_eq!(
+        fs::read_to_string(theirs.home.path().join("seen")).unwrap(),
+        "hook/send#builds plain-8 token 8 8\n"
+    );
+}
+
+#[test]
+fn characters_that_yaml_only_takes_escaped_survive() {
+    let mine = machine();
+    mine.write(
+        "a.yaml",
+        r#"{version: 2, tasks: [{name: a, cmd: sh, args: [-c, 'printf %s "$0" >seen; exit 1', "a\u007f\ufffe\u0085b"]}]}"#,
+    );
+    assert_exit_code(&run_with_env(&mine, "a.yaml", &[]), 100);
+    let theirs = machine();
+    theirs.write(
+        "repro.yaml",
+        &fs::read_to_string(mine.home.path().join("out/repro.yaml")).unwrap(),
+    );
+
+    assert_exit_code(&run_with_env(&theirs, "repro.yaml", &[]), 100);
+
+    let seen = fs::read_to_string(theirs.home.path().join("seen")).unwrap();
+    assert_eq!(seen, "a\u{7f}\u{fffe}\u{85}b");
+}

@@ -21,6 +21,7 @@ mod etcd_proxy;
 #[cfg(test)]
 mod fidelity_tests;
 mod find_documents;
+mod foreign_hosts;
 mod hidden_mistakes;
 mod inline;
 mod inline_checks;
@@ -46,6 +47,8 @@ mod versions;
 mod yaml_to_json;
 
 pub use change_report::ConfigReport;
+pub use foreign_hosts::ForeignHosts;
+pub use inline::{find_foreign_hosts, is_path};
 pub use inline_checks::{InlineMistakes, check_inline_documents};
 pub use read::{ConfigFile, Format};
 pub use topology_settings::ClusterSize;

@@ -153,6 +153,7 @@ fn plan_for_record(plan: &Plan, images: &ClusterImages, options: &ClusterOptions
         workflow: plan.workflow.clone(),
         env: plan.env.iter().cloned().collect(),
         chosen_addresses: plan.chosen_addresses.clone(),
+        private: plan.private.clone(),
         ..options.to_record()
     }
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::Value;
 
-use super::ClusterWatch;
+use super::{ClusterWatch, PrivateValues};
 use crate::retired_keys::drop_retired_keys;
 
 /// What a fast cluster does differently, for reports.
@@ -80,6 +80,9 @@ pub struct CasePlan {
     /// The addresses that `workflow` may contain because joinder has chosen a subnet for it, by the names of their templates.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub chosen_addresses: BTreeMap<String, String>,
+    /// What `workflow` and `env` contain that is not for others to read.
+    #[serde(default, skip_serializing_if = "PrivateValues::is_empty")]
+    pub private: PrivateValues,
 }
 
 fn without_retired_keys<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Value, D::Error> {

@@ -101,7 +101,7 @@ impl CasePlan {
 
 /// Replaces `[redacted]` with `redacted` in the kubeadm configurations of a workflow, because YAML would read the
 /// brackets as a list. Those configurations are the strings under the key `kubeadm`, at any depth.
-fn replace_masks_in_documents(value: &mut Value) {
+pub fn replace_masks_in_documents(value: &mut Value) {
     if let Some(Value::String(documents)) = value.get_mut("kubeadm") {
         *documents = documents.replace(MASK, "redacted");
     }

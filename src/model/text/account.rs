@@ -84,6 +84,26 @@ impl Account {
         }
     }
 
+    /// All that may quote the workflow or a program's output.
+    pub fn texts_mut(&mut self) -> impl Iterator<Item = &mut String> {
+        let rows = [
+            &mut self.details,
+            &mut self.error,
+            &mut self.output,
+            &mut self.status,
+            &mut self.logged,
+            &mut self.offline,
+            &mut self.cause,
+            &mut self.evidence,
+            &mut self.also,
+            &mut self.next,
+        ];
+        [&mut self.task, &mut self.headline, &mut self.check]
+            .into_iter()
+            .chain(rows.into_iter().flatten())
+            .chain(self.events.iter_mut().map(|event| &mut event.text))
+    }
+
     pub fn lines(&self) -> Vec<AccountLine> {
         let mut layout = Layout::default();
         layout.add_wrapped(Self::HEADLINE_LABEL, &[self.title()]);

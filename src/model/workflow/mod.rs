@@ -17,4 +17,7 @@ pub use value::{
     SelectorError, SelectorTerm, Size, Timeouts, VersionConstraint,
 };
 pub use value::{as_text, value_name};
-pub use yaml_text::{insert_address_templates, to_yaml};
+pub use yaml_text::{
+    escape_text, escape_workflow, insert_address_templates, templates_to_yaml, to_yaml,
+    to_yaml_compatible_json,
+};

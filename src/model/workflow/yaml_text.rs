@@ -4,16 +4,18 @@
 use std::cmp::Reverse;
 use std::fmt::Write as _;
 
-use regex::{Captures, Regex};
+use regex::Regex;
 use serde_json::{Map, Value};
 
 use super::expand::{ARTIFACTS_PLACEHOLDER, ClusterValues, escape_templates};
 use crate::text::make_printable;
+use joinder_system::terminal::is_invisible;
 
 /// These keys come first, in this order.
-const FIRST_KEYS: [&str; 11] = [
+const FIRST_KEYS: [&str; 12] = [
     "version",
     "summary",
+    "vars",
     "env",
     "cluster",
     "name",
@@ -31,23 +33,66 @@ const RESERVED_WORDS: [&str; 3] = ["true", "false", "null"];
 
 /// The text of a workflow whose templates are evaluated. Each of the `addresses` becomes a template again.
 pub fn to_yaml(workflow: &Value, addresses: &ClusterValues) -> String {
-    let pattern = match_any_value(addresses);
+    templates_to_yaml(&escape_workflow(workflow), addresses)
+}
+
+/// Turns each text of a workflow whose templates are evaluated into a template that gives this text.
+pub fn escape_workflow(workflow: &Value) -> Value {
     let mut workflow = workflow.clone();
-    rewrite_texts(&mut workflow, &|text| {
+    rewrite_texts(&mut workflow, &escape_text);
+    workflow
+}
+
+/// Returns a template that gives this text.
+pub fn escape_text(text: &str) -> String {
+    let mut parts = text.split(ARTIFACTS_PLACEHOLDER).map(escape_templates);
+    let mut escaped = parts.next().unwrap_or_default();
+    for part in parts {
         // This template is only evaluated when its task runs.
-        let parts: Vec<String> = text
-            .split(ARTIFACTS_PLACEHOLDER)
-            .map(escape_templates)
-            .collect();
-        let text = parts.join(ARTIFACTS_PLACEHOLDER);
-        insert_templates(&text, pattern.as_ref(), addresses)
-    });
+        append_template(&mut escaped, ARTIFACTS_PLACEHOLDER);
+        escaped.push_str(&part);
+    }
+    escaped
+}
+
+/// A brace before the template would become a part of it.
+fn append_template(text: &mut String, template: &str) {
+    if text.ends_with('{') {
+        text.pop();
+        text.push_str("{{ `{` }}");
+    }
+    text.push_str(template);
+}
+
+/// The text of a workflow whose texts are templates. Each of the `addresses` becomes a template too.
+pub fn templates_to_yaml(workflow: &Value, addresses: &ClusterValues) -> String {
+    let pattern = match_any_value(addresses);
+    let mut sections = workflow.as_object().cloned().unwrap_or_default();
+    for (key, section) in &mut sections {
+        // These are evaluated before the cluster has addresses.
+        if key != "vars" && key != "env" {
+            rewrite_texts(section, &|text| {
+                insert_templates(text, pattern.as_ref(), addresses)
+            });
+        }
+    }
 
     let mut text = String::new();
-    if let Value::Object(keys) = &workflow {
-        write_indented_map(&mut text, keys, "");
-    }
+    write_indented_map(&mut text, &sections, "");
     text
+}
+
+/// JSON that is also YAML, which has no room for some characters that JSON leaves as they are, such as DEL.
+pub fn to_yaml_compatible_json(value: &Value) -> String {
+    let mut json = String::new();
+    for character in value.to_string().chars() {
+        if is_invisible(character) {
+            let _ = write!(json, "\\u{:04x}", u32::from(character));
+        } else {
+            json.push(character);
+        }
+    }
+    json
 }
 
 /// Prefers the longest, because the prefix of a subnet is among them.
@@ -66,14 +111,17 @@ fn insert_templates(text: &str, pattern: Option<&Regex>, addresses: &ClusterValu
     let Some(pattern) = pattern else {
         return text.to_owned();
     };
-    let to_template = |found: &Captures<'_>| {
-        let mut named = addresses.iter().filter(|(_, value)| **value == found[0]);
-        let template = named
-            .next()
-            .map(|(name, _)| format!("{{{{ .cluster.{name} }}}}"));
-        template.unwrap_or_default()
-    };
-    pattern.replace_all(text, to_template).into_owned()
+
+    let mut result = String::new();
+    let mut copied_until = 0;
+    for found in pattern.find_iter(text) {
+        if let Some((name, _)) = addresses.iter().find(|(_, value)| *value == found.as_str()) {
+            result.push_str(&text[copied_until..found.start()]);
+            append_template(&mut result, &format!("{{{{ .cluster.{name} }}}}"));
+            copied_until = found.end();
+        }
+    }
+    result + &text[copied_until..]
 }
 
 fn rewrite_texts(value: &mut Value, rewrite: &impl Fn(&str) -> String) {
@@ -233,7 +281,7 @@ fn quote(text: &str) -> String {
     if is_plain {
         text.to_owned()
     } else {
-        Value::from(text).to_string()
+        to_yaml_compatible_json(&Value::from(text))
     }
 }
 

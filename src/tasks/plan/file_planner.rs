@@ -9,13 +9,14 @@ use super::cluster_planner::ClusterInputs;
 use super::cluster_values::find_cluster_values;
 use super::options::ETCD_VERSION_VAR;
 use super::options::{PlanOptions, VERSION_VAR};
+use super::private_values::find_private_values;
 use super::types::Plan;
 use super::unused_values::VariableUse;
 use super::upgrades::{self, VersionChange};
 use joinder_cluster::config_file::{Format, VersionSource};
 use joinder_model::workflow::expand::{
-    self, CaseFilter, Combination, FlattenedFile, RawText, ResolveOptions, TemplateValues,
-    UnknownNames,
+    self, CaseFilter, Combination, Definitions, FlattenedFile, RawText, ResolveOptions,
+    TemplateValues, UnknownNames,
 };
 use joinder_model::workflow::file::{
     self, Dialect, Position, Problem, Problems, SkippedChecksNote, Sources, YamlNode, YamlValue,
@@ -381,8 +382,8 @@ impl MatrixPlanner<'_> {
     ) -> Result<(), Problem> {
         // A value of the matrix may be a template, so the vars are evaluated even if the case is not selected.
         let mut case_problems = Vec::new();
-        let template_values =
-            self.evaluate_vars(combination, &self.var_overrides, &mut case_problems);
+        let vars = self.vars_of_case(combination, &self.var_overrides);
+        let template_values = self.evaluate_vars(&vars, &mut case_problems);
         let matrix_values = evaluated_matrix_values(combination, &template_values);
         progress.planned.add_axis_values(&matrix_values);
 
@@ -396,8 +397,12 @@ impl MatrixPlanner<'_> {
             progress.selected_count += 1;
             self.case_size
                 .check_limits_for_plans(progress.selected_count)?;
-            let result =
-                self.render_and_plan_case(&template_values, &matrix_values, &mut case_problems);
+            let result = self.render_and_plan_case(
+                &vars,
+                &template_values,
+                &matrix_values,
+                &mut case_problems,
+            );
             progress.planned.add_case(result.map(|plan| Plan {
                 written_upgrade: self.find_written_upgrade(&plan, combination),
                 ..plan
@@ -410,18 +415,24 @@ impl MatrixPlanner<'_> {
         Ok(())
     }
 
-    /// Evaluates the vars and the environment for one combination of the matrix's values. `--var` overrides the matrix,
-    /// and that overrides the file's vars.
-    fn evaluate_vars(
+    /// The vars for one combination of the matrix's values. `--var` overrides the matrix, and that overrides the file's vars.
+    fn vars_of_case(
         &self,
         combination: &Combination,
         overrides: &BTreeMap<String, RawText>,
-        problems: &mut Vec<Problem>,
-    ) -> TemplateValues {
+    ) -> BTreeMap<String, RawText> {
         let mut vars = self.workflow.vars.clone();
         vars.extend(combination.iter().cloned());
         vars.extend(overrides.clone());
+        vars
+    }
 
+    /// Evaluates the vars and the environment of one case.
+    fn evaluate_vars(
+        &self,
+        vars: &BTreeMap<String, RawText>,
+        problems: &mut Vec<Problem>,
+    ) -> TemplateValues {
         let resolve_options = ResolveOptions {
             // What release labels such as `ci/latest` stand for.
             labels: self.options.release_labels(),
@@ -429,7 +440,7 @@ impl MatrixPlanner<'_> {
         };
         // `options.env` is the environment of joinder's own process, to which the file's `env` is added.
         expand::resolve_values(
-            &vars,
+            vars,
             &self.workflow.env,
             &self.options.env,
             resolve_options,
@@ -453,7 +464,7 @@ impl MatrixPlanner<'_> {
 
         // Only the versions are needed, so an error elsewhere does not matter.
         let ignored = &mut Vec::new();
-        let values = self.evaluate_vars(combination, &overrides, ignored);
+        let values = self.evaluate_vars(&self.vars_of_case(combination, &overrides), ignored);
         let mut root =
             self.render_case(&values, &self.cluster_inputs(&plan.matrix_values), ignored);
         self.options.labels.replace_in(&mut root, ignored);
@@ -471,6 +482,7 @@ impl MatrixPlanner<'_> {
     /// which must not hold those of other cases.
     fn render_and_plan_case(
         &self,
+        vars: &BTreeMap<String, RawText>,
         template_values: &TemplateValues,
         matrix_values: &[(String, String)],
         case_problems: &mut Vec<Problem>,
@@ -495,6 +507,13 @@ impl MatrixPlanner<'_> {
             is_tree_complete,
         };
         let mut plan = plan_case(&root, inputs, case_problems)?;
+        let definitions = Definitions {
+            vars,
+            file_env: &self.workflow.env,
+            process_env: &self.options.env,
+            values: template_values,
+        };
+        plan.private = find_private_values(&plan, &self.workflow.root, &root, &definitions);
         plan.line_warnings.extend_from_slice(&self.warnings);
         case_problems.extend(self.check_version_reaches_nodes(&plan));
         case_problems.extend(self.check_callers_kubeconfig_is_unused(&plan));

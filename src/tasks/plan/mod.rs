@@ -17,6 +17,7 @@ mod join_flags;
 mod known_bad;
 mod kubeadm_documents;
 mod options;
+mod private_values;
 mod substitutions;
 mod suggest;
 mod task;

@@ -13,7 +13,7 @@ use joinder_cluster::kubeadm::overrides::{KubeadmOverrides, PatchError};
 use joinder_cluster::kubeadm::version_rules::VersionError;
 use joinder_cluster::kubeadm::versioned_settings::MissingSetting;
 use joinder_cluster::watched::LogQuery;
-use joinder_model::event::{ClusterWatch, Substitution, TaskLines, TaskPlan};
+use joinder_model::event::{ClusterWatch, PrivateValues, Substitution, TaskLines, TaskPlan};
 use joinder_model::workflow::{ClusterSpec, Load, Timeouts};
 
 /// The language of a workflow; it also decides by which rules the workflow runs.
@@ -93,6 +93,8 @@ pub struct Plan {
     pub workflow: serde_json::Value,
     /// The addresses that `workflow` may contain because joinder has chosen a subnet for it, by the names of their templates.
     pub chosen_addresses: BTreeMap<String, String>,
+    /// What `workflow` and `env` contain that is not for others to read.
+    pub private: PrivateValues,
     /// Warnings about single lines of its files. Each begins with `FILE:LINE`.
     pub line_warnings: Vec<String>,
     /// How a user's configuration file was adapted, if the cluster has one.

@@ -8,8 +8,8 @@ use super::cluster_watch::is_allowed_by_kind;
 use super::{Plan, PlanOptions, Step, plan_text};
 use crate::step::Cmd;
 use joinder_model::event::JobKind;
-use joinder_model::workflow::Problems;
 use joinder_model::workflow::file::Problem;
+use joinder_model::workflow::{Problems, to_yaml_compatible_json};
 use joinder_system::shell;
 use joinder_system::wait::FOREVER;
 
@@ -33,9 +33,9 @@ pub fn plan_wrapped_command(command: &Cmd, options: &PlanOptions) -> Result<Plan
         "args": args,
         "timeout": format!("{}s", FOREVER.as_secs()),
     });
-    let workflow = json!({"version": 2, "tasks": [task]});
+    let workflow = to_yaml_compatible_json(&json!({"version": 2, "tasks": [task]}));
 
-    let mut file = plan_text(Path::new(JOB_NAME), &workflow.to_string(), options, None)?;
+    let mut file = plan_text(Path::new(JOB_NAME), &workflow, options, None)?;
     let mut plan = file.plans.swap_remove(0);
     if let (Some(watch), Step::Cmd(cmd)) = (&mut plan.watch, &mut plan.tasks[0].step) {
         watch.job = Some(JobKind::WrappedCommand);
@@ -60,6 +60,7 @@ mod tests {
             "$HOME",
             "",
             "a\n\"b\"\t\u{1b}",
+            "\u{7f}\u{fffe}",
             "1",
             "true",
         ]

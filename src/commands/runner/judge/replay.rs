@@ -12,8 +12,8 @@ use joinder_model::event::{
     Verdict,
 };
 use joinder_model::state::{Purpose, RunState};
-use joinder_model::workflow::Problems;
 use joinder_model::workflow::expand::escape_templates;
+use joinder_model::workflow::{Problems, to_yaml_compatible_json};
 use joinder_tasks::invariant::{Invariant, Invariants};
 use joinder_tasks::plan::{Language, Plan, PlanOptions, Step, Task, plan_text};
 
@@ -274,7 +274,7 @@ fn plan_stored_workflow(recorded: &CasePlan, file: &Path) -> Result<Option<Plan>
     };
     let parser_for_kinder_format = None;
     // Its templates are filled in already, so any braces are text.
-    let text = escape_templates(&recorded.plannable_workflow().to_string());
+    let text = escape_templates(&to_yaml_compatible_json(&recorded.plannable_workflow()));
     let loaded = plan_text(file, &text, &options, parser_for_kinder_format)?;
     Ok(loaded.plans.into_iter().next())
 }

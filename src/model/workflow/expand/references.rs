@@ -239,11 +239,37 @@ fn track_blocks(open_blocks: &mut Vec<DotMeaning>, keyword: &str) {
 
 /// The names that a Go template looks up as in `index .vars "a-b"`, with their escapes as written.
 pub(super) fn find_indexed_names(text: &str) -> impl Iterator<Item = &str> {
-    let after_vars = text.split(INDEX_VARS).skip(1);
-    let after_env = text.split(INDEX_ENV).skip(1);
-    after_vars
-        .chain(after_env)
-        .filter_map(|rest| rest.split('"').next())
+    names_after(INDEX_VARS, text).chain(names_after(INDEX_ENV, text))
+}
+
+fn names_after<'a>(lookup: &'static str, text: &'a str) -> impl Iterator<Item = &'a str> {
+    let after_lookups = text.split(lookup).skip(1);
+    after_lookups.filter_map(|rest| rest.split('"').next())
+}
+
+/// The names of one namespace that a Go template uses, as `.env.A` or as `index .env "A"`.
+pub(super) fn find_names(text: &str, namespace: Namespace) -> Vec<String> {
+    let lookup = match namespace {
+        Namespace::Vars => INDEX_VARS,
+        Namespace::Env => INDEX_ENV,
+    };
+    let mut references = find_references(text);
+    references.retain(|reference| reference.namespace == Some(namespace));
+
+    let referenced = references.into_iter().map(|reference| reference.name);
+    referenced
+        .chain(names_after(lookup, text).map(str::to_owned))
+        .collect()
+}
+
+/// Whether a template takes `.env` as a whole, as `{{ index .env .vars.name }}` does.
+pub(super) fn uses_whole_env(text: &str) -> bool {
+    find_actions(text).iter().any(|action| {
+        let code = &text[action.start..action.end];
+        code.replace(".env.", "")
+            .replace(INDEX_ENV, "")
+            .contains(".env")
+    })
 }
 
 /// Whether a template takes `.vars` as a whole, as `{{ range .vars }}` does.
