@@ -23,6 +23,7 @@ mod faults;
 mod installer;
 mod isolation;
 mod kinder;
+mod outside;
 mod own_config;
 mod partition;
 mod published_images;
@@ -30,6 +31,8 @@ mod qualify;
 mod same_name;
 mod slow_network;
 mod steps;
+#[path = "../common/terminal.rs"]
+mod terminal;
 mod variant;
 mod working_cluster;
 
