@@ -239,7 +239,9 @@ fn a_mount_without_its_source_supplies_nothing() {
 
 #[test]
 fn a_file_in_a_mount_that_added_nodes_lack_is_missing() {
-    let node = mounts(&["/etc/kubernetes/pki"]);
+    let directory = tempfile::tempdir().expect("a directory");
+    let source = directory.path().display().to_string();
+    let node = mounts(&["/etc/kubernetes/pki"]).replace("/usr", &source);
     let patch = "{kind: ClusterConfiguration, apiServer: {extraArgs: {audit-policy-file: /etc/kubernetes/pki/audit.yaml}}}";
     let text = format!("{KIND}nodes: [{{{node}, kubeadmConfigPatches: ['{patch}']}}]");
 
