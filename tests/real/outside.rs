@@ -56,12 +56,12 @@ fn a_reset_leaves_the_mounts_of_a_users_file_whole() {
     });
     fs::write(path("kind.yaml"), config.to_string()).unwrap();
 
-    create(&cluster, &["--config", path("kind.yaml").to_str().unwrap()]);
+    let config_file = path("kind.yaml").display().to_string();
+    create(&cluster, &["--config", &config_file, "--worker-nodes", "1"]);
     let copies = cluster.run_script(
         "cd /etc/kubernetes/pki; readlink link; stat -c '%a %U %s' notes /srv/etcd/notes /var/lib/kubelet/config.json",
     );
     assert_eq!(copies, format!("notes\n{}", "640 root 2\n".repeat(3)));
-    succeeds(&["scale", "--name", cluster.name, "--worker-nodes", "1"]);
     let on_added_node = cluster.exec("worker1", &["test", "-s", "/var/lib/kubelet/config.json"]);
     assert_exit_code(&on_added_node, 0);
 
