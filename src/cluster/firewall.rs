@@ -17,6 +17,9 @@ use joinder_model::workflow::IpVersion;
 
 const CLUSTER_SUBNETS_TEMPLATE: &str = include_str!("../../images/node/cluster-subnets.nft");
 const OFFLINE_TEMPLATE: &str = include_str!("../../images/node/offline.nft");
+/// A gateway also has a link-local address, which the engine chooses. Pods are on other links.
+const LINK_LOCAL_RULE: &str =
+    "add rule ip6 joinder-offline output oifname \"eth*\" ip6 daddr fe80::/10 jump outbound\n";
 const NFT_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The rules of every node: packets for the cluster's pods and Services never reach a gateway.
@@ -37,6 +40,7 @@ pub(super) fn offline_rules(network: &ClusterNetwork) -> NodeFile {
     let mut rules = fill_in_gateways(OFFLINE_TEMPLATE, network, IpVersion::V4);
     if network.options.ip_family.has_ipv6() {
         rules += &fill_in_gateways(OFFLINE_TEMPLATE, network, IpVersion::V6);
+        rules += LINK_LOCAL_RULE;
     }
     NodeFile::new(path::OFFLINE_RULES, 0o644, rules)
 }

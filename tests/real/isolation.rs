@@ -1,7 +1,7 @@
 //! Which packets leave a cluster's network. A rule of the host counts and rejects them, so none leaves the machine.
 
 use std::io::{Read, Write};
-use std::net::{TcpListener, TcpStream};
+use std::net::{SocketAddrV6, TcpListener, TcpStream};
 use std::process::Command;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
@@ -13,6 +13,7 @@ use crate::{assert_exit_code, capacity, combined_output, joinder, succeeds, trim
 
 const NODE_SUBNET: &str = "10.213.201.0/24";
 const GATEWAY: &str = "10.213.201.1";
+const LINK_LOCAL: &str = "fe80::213";
 /// These are all reserved for tests and documentation.
 const POD_SUBNET: &str = "198.18.0.0/16";
 const SERVICE_SUBNET: &str = "198.19.0.0/16";
@@ -210,6 +211,44 @@ fn a_failure_names_what_was_refused_and_a_command_reaches_the_test_cluster() {
         "control-plane-1 was refused access to mirror.example, registry.example, from-pod.example and 1 more",
     );
     assert_contains(&summary, "--online");
+}
+
+#[test]
+#[ignore = "needs an engine and joinder's images"]
+fn an_offline_node_does_not_reach_the_link_local_address_of_its_gateway() {
+    let _room = capacity::reserve(1);
+    let name = "real-link-local";
+    for family in ["ipv4", "dual"] {
+        let cluster = KeptCluster { name };
+        succeeds(&[
+            "create",
+            "cluster",
+            "--nodes-only",
+            "--name",
+            name,
+            "--ip-family",
+            family,
+        ]);
+        let gateway = cluster.run_script("ip -4 route show default | cut -d ' ' -f 3");
+        let interface = run_on_host(&format!("ip -brief address show to {}", gateway.trim()));
+        let bridge = interface.split(' ').next().expect("a name");
+        run_on_host(&format!("ip address add {LINK_LOCAL} dev {bridge} nodad"));
+        let index = std::fs::read_to_string(format!("/sys/class/net/{bridge}/ifindex"));
+        let scope = index.expect("a bridge").trim().parse().expect("a number");
+        let address = SocketAddrV6::new(LINK_LOCAL.parse().expect("an address"), 0, 0, scope);
+        let listener = TcpListener::bind(address).expect("bound");
+        let port = listener.local_addr().expect("an address").port();
+        let connect = format!(
+            "timeout 5 bash -c ': >/dev/tcp/{LINK_LOCAL}%eth0/{port}' && echo accepted || echo refused"
+        );
+
+        assert_eq!(cluster.run_script(&connect), "refused\n", "{family}");
+
+        if family == "dual" {
+            cluster.run_script("nft delete table ip6 joinder-offline");
+            assert_eq!(cluster.run_script(&connect), "accepted\n");
+        }
+    }
 }
 
 fn assert_published_port_responds(cluster: &KeptCluster) {

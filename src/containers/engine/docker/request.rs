@@ -46,7 +46,8 @@ pub(super) fn network_body(
             config: Some(pools),
             ..Default::default()
         }),
-        enable_ipv6: spec.has_ipv6.then_some(true),
+        // Left out, it would follow the daemon's `default-network-opts`, and give offline nodes a way out.
+        enable_ipv6: Some(spec.has_ipv6),
         internal: spec.is_internal.then_some(true),
         labels: Some(label_map(&spec.labels)),
         options,
@@ -311,5 +312,20 @@ mod tests {
             config.mounts.unwrap()[0].source.is_none(),
             "anonymous, so that it is removed with the container"
         );
+    }
+
+    #[test]
+    fn a_network_never_leaves_ipv6_to_the_defaults_of_the_engine() {
+        for has_ipv6 in [false, true] {
+            let spec = NetworkSpec {
+                name: "lab".into(),
+                subnet: crate::engine::api::Subnet([10, 213, 7]),
+                has_ipv6,
+                is_internal: false,
+                labels: Labels::new(),
+            };
+
+            assert_eq!(network_body(&spec, None).enable_ipv6, Some(has_ipv6));
+        }
     }
 }
