@@ -18,6 +18,8 @@ use joinder_system::cgroup_tree::{CGROUP_MOUNT, find_controller_root};
 /// Written to `cgroup.procs` in place of a PID, this moves the process that writes it.
 const PID_MEANING_SELF: &str = "0";
 const NANOS_PER_MICRO: u64 = 1_000;
+/// The major number of all loop devices.
+const LOOP_DEVICE_PREFIX: &str = "7:";
 
 #[derive(Debug, Error)]
 pub(super) enum CgroupError {
@@ -43,7 +45,7 @@ impl CgroupFs {
         Self::new(CGROUP_MOUNT)
     }
 
-    fn new(root: impl Into<PathBuf>) -> Self {
+    pub(super) fn new(root: impl Into<PathBuf>) -> Self {
         Self { root: root.into() }
     }
 
@@ -98,6 +100,16 @@ impl CgroupFs {
         };
         let text = read_text(&self.root.join(file)).unwrap_or_default();
         find_field(&text, "oom_kill").unwrap_or(0)
+    }
+
+    /// The cgroup of the static pod with this UID. Its place depends on the kubelet's cgroup root and the pod's resources.
+    pub(super) fn find_pod(&self, uid: &str) -> Option<Self> {
+        let name = self.root.file_name()?.to_string_lossy();
+        if name.contains(&format!("pod{uid}")) {
+            return Some(self.clone());
+        }
+        let mut children = fs::read_dir(&self.root).ok()?.flatten();
+        children.find_map(|child| Self::new(child.path()).find_pod(uid))
     }
 
     /// How long quotas above the node have throttled it. A node cannot see them, but since Linux 6.6 it can see their effect.
@@ -314,9 +326,13 @@ fn find_field(text: &str, name: &str) -> Option<u64> {
 }
 
 /// Adds up one counter, such as `rbytes=`, over all disks. `io.stat` has a line for each: `8:0 rbytes=1 wbytes=2 …`.
+///
+/// What passes a loop device is also counted for the disk below it.
 fn sum_v2_io(io_stat: &str, prefix: &str) -> u64 {
     io_stat
-        .split_whitespace()
+        .lines()
+        .filter(|line| !line.starts_with(LOOP_DEVICE_PREFIX))
+        .flat_map(str::split_whitespace)
         .filter_map(|field| field.strip_prefix(prefix)?.parse::<u64>().ok())
         .fold(0, u64::saturating_add)
 }
@@ -489,6 +505,16 @@ mod tests {
 
         let processes = fs::read_to_string(node.dir.path().join("cg/joinder/cgroup.procs"));
         processes.is_ok_and(|text| text == "0")
+    }
+
+    #[test]
+    fn what_passes_a_loop_device_is_counted_once() {
+        let io_stat = "7:3 rbytes=10 wbytes=20\n8:0 rbytes=11 wbytes=20\n71:0 rbytes=1 wbytes=2\n";
+        let node = FakeNode::new(&[V2_FILES, &[("cg/io.stat", io_stat)]].concat());
+
+        let usage = node.usage().expect("readable");
+
+        assert_eq!((usage.io_read, usage.io_write), (12, 22));
     }
 
     #[test]

@@ -56,7 +56,7 @@ pub(super) async fn check_ready(socket: &str) -> Result<(), CriError> {
 /// Passes on each encoded `ContainerEventResponse`, until the runtime ends the stream.
 pub(super) async fn follow_container_events(
     socket: &str,
-    on_message: impl Fn(Bytes),
+    mut on_message: impl FnMut(Bytes),
 ) -> Result<(), CriError> {
     call(socket, EVENTS_URL, |response| async move {
         let mut body = response.into_body();

@@ -138,3 +138,32 @@ fn a_power_failure_loses_what_etcd_has_not_synced_and_leaves_no_loop_device() {
         assert!(!file.unwrap_or_default().contains("joinder-disks"));
     }
 }
+
+const DIRECT_IO: &str = r#"
+version: 2
+cluster: {controlPlanes: 1}
+tasks:
+- {name: create, create: {}}
+- name: check
+  exec:
+    nodes: cp1
+    script: |
+      echo "direct: $(cat /sys/dev/block/$(mountpoint --fs-devno /var/lib/etcd)/loop/dio)"
+    output: {contains: ["direct: 1"]}
+- {name: the node needs disks, fault: {id: full, do: {diskFull: {nodes: cp1}}}}
+- {name: heal, heal: full}
+"#;
+
+/// With cgroup v2, the cache of a loop device would count as etcd's memory.
+#[test]
+#[ignore = "needs an engine and joinder's images"]
+fn the_disk_of_a_node_has_no_cache_of_its_own() {
+    let _room = capacity::reserve(1);
+    let dir = tempfile::tempdir().expect("a folder");
+    let file = dir.path().join("direct.yaml");
+    std::fs::write(&file, DIRECT_IO).expect("written");
+
+    let output = run_workflow(&file, "real-direct", &dir.path().join("artifacts"), &[]);
+
+    assert_exit_code(&output, 0);
+}
