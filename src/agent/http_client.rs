@@ -30,8 +30,8 @@ use joinder_system::wait::{extend_by_patience, timeout};
 
 /// A starting API server may accept a connection and never answer; the next request will find it ready.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(3);
-/// A consistent list waits 3 s for the server's cache, and is then read from etcd.
-const LIST_TIMEOUT: Duration = Duration::from_secs(6);
+/// A consistent list waits 3 s for the server's cache, and is then read from etcd. Since Kubernetes 1.38, so is a single object.
+const READ_TIMEOUT: Duration = Duration::from_secs(6);
 /// kubeadm puts this name into the certificate of each API server, whichever addresses the configuration names.
 const NAME_OF_EVERY_API_SERVER: &str = "kubernetes";
 const HTTPS_PORT: u16 = 443;
@@ -158,15 +158,23 @@ impl ApiClient {
     };
 
     /// Sends one request to the API server over a new TLS connection, and returns the response, whatever its status.
-    /// Connecting and the exchange share one time limit, which `--patience` extends on slow machines.
+    /// The time limit includes connecting, and `--patience` extends it on slow machines.
     pub(super) async fn request(
         self,
         method: Method,
         path: &str,
     ) -> Result<HttpResponse, HttpError> {
-        let deadline = request_deadline();
+        let reads_objects =
+            matches!(method, Method::Get | Method::Delete) && path.starts_with("/api");
+        let deadline = if reads_objects {
+            read_deadline()
+        } else {
+            request_deadline()
+        };
         let has_token = matches!(method, Method::GetWithToken(_));
-        let mut connection = self.connect_until(deadline, has_token, path).await?;
+        let mut connection = self
+            .connect_until(request_deadline(), has_token, path)
+            .await?;
         connection.request_until(deadline, method, path).await
     }
 
@@ -202,8 +210,8 @@ impl ApiClient {
     }
 }
 
-pub(super) fn list_deadline() -> Instant {
-    Instant::now() + extend_by_patience(LIST_TIMEOUT)
+pub(super) fn read_deadline() -> Instant {
+    Instant::now() + extend_by_patience(READ_TIMEOUT)
 }
 
 pub(super) fn request_deadline() -> Instant {
@@ -372,7 +380,77 @@ fn build_request(method: Method, server: &str, path: &str) -> http::Result<Reque
 
 #[cfg(test)]
 mod tests {
+    use std::net::Ipv4Addr;
+
+    use base64::Engine;
+    use base64::engine::general_purpose::STANDARD;
+    use rustls::ServerConfig;
+    use serde_json::json;
+    use tokio::io::{AsyncReadExt, AsyncWriteExt};
+    use tokio::net::TcpListener;
+    use tokio_rustls::TlsAcceptor;
+
     use super::*;
+    use crate::pki::{Authority, CertificateSpec, KeyUsage};
+    use crate::tls::Identity;
+
+    /// Sends a request to a server that first waits in vain for its cache.
+    async fn ask_stalled_server(method: Method, path: &str) -> Result<HttpResponse, HttpError> {
+        let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.unwrap();
+        let authority = Authority::generate("kubernetes").unwrap();
+        let spec = CertificateSpec {
+            addresses: vec![Ipv4Addr::LOCALHOST.into()],
+            ..CertificateSpec::new("kube-apiserver", KeyUsage::ServerAndClient)
+        };
+        let issued = authority.issue(&spec).unwrap();
+        let identity = Identity::from_pem(issued.cert.as_bytes(), issued.key.as_bytes()).unwrap();
+        let config = ServerConfig::builder()
+            .with_no_client_auth()
+            .with_single_cert(identity.chain, identity.key)
+            .unwrap();
+
+        let kubeconfig = tempfile::NamedTempFile::new().unwrap();
+        let contents = json!({
+            "clusters": [{"cluster": {
+                "server": format!("https://{}", listener.local_addr().unwrap()),
+                "certificate-authority-data": STANDARD.encode(authority.cert()),
+            }}],
+            "users": [{"user": {
+                "client-certificate-data": STANDARD.encode(issued.cert),
+                "client-key-data": STANDARD.encode(issued.key),
+            }}],
+        });
+        std::fs::write(&kubeconfig, contents.to_string()).unwrap();
+        let client = ApiClient {
+            kubeconfig: kubeconfig.path().display().to_string().leak(),
+            server: ApiServer::OfKubeconfig,
+        };
+
+        let serve = async {
+            let (stream, _) = listener.accept().await?;
+            let mut stream = TlsAcceptor::from(Arc::new(config)).accept(stream).await?;
+            stream.read_buf(&mut Vec::with_capacity(4096)).await?;
+            tokio::time::sleep(Duration::from_millis(3200)).await;
+            stream.write_all(b"HTTP/1.1 200 OK\r\n\r\n").await?;
+            stream.shutdown().await
+        };
+        tokio::join!(client.request(method, path), serve).0
+    }
+
+    #[tokio::test]
+    async fn a_read_of_an_object_outlasts_the_wait_for_the_cache_but_a_health_check_does_not() {
+        let object = "/api/v1/namespaces/kube-system";
+
+        let (read, deletion, health) = tokio::join!(
+            ask_stalled_server(Method::Get, object),
+            ask_stalled_server(Method::Delete, object),
+            ask_stalled_server(Method::Get, "/readyz"),
+        );
+
+        assert_eq!(read.unwrap().status, 200);
+        assert_eq!(deletion.unwrap().status, 200);
+        assert!(matches!(health, Err(HttpError::ResponseTimeout { .. })));
+    }
 
     #[test]
     fn an_error_has_its_status_and_message() {

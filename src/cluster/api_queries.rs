@@ -16,7 +16,8 @@ use joinder_agent::{Call, CallResult};
 use joinder_system::stop::Stop;
 use joinder_system::wait::{WaitOptions, sample_until};
 
-const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
+/// Longer than the agent waits for the response.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(8);
 const RETRY_TIME: Duration = Duration::from_secs(30);
 const RETRY_INTERVAL: Duration = Duration::from_millis(500);
 /// Part of the agent's error if the kubeconfig for its requests does not exist.

@@ -8,7 +8,7 @@ use serde_json::Value;
 
 use super::InspectError;
 use super::api_objects::parse_response;
-use crate::http_client::{ApiClient, HttpConnection, HttpResponse, Method, list_deadline};
+use crate::http_client::{ApiClient, HttpConnection, HttpResponse, Method, read_deadline};
 
 /// A consistent list without objects. If the cache cannot catch up, the server reads all of them from etcd.
 const CONSISTENT: &str = "labelSelector=io.joinder.none";
@@ -92,7 +92,7 @@ impl Api {
     async fn get(&mut self, path: &str) -> Result<HttpResponse, InspectError> {
         Ok(self
             .0
-            .request_until(list_deadline(), Method::Get, path)
+            .request_until(read_deadline(), Method::Get, path)
             .await?)
     }
 }

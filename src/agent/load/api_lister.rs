@@ -1,4 +1,4 @@
-//! Lists joinder's objects through this node's API server. A list comes from the server's cache, which a `GET` bypasses.
+//! Lists joinder's objects through this node's API server. A list comes from the server's cache, which a `GET` bypasses before Kubernetes 1.38.
 
 use std::time::Duration;
 
@@ -6,7 +6,7 @@ use tokio::time::sleep;
 
 use super::config_maps::{ConfigMaps, parse_list};
 use crate::http_client::{
-    ApiClient, HttpConnection, HttpError, HttpResponse, Method, list_deadline,
+    ApiClient, HttpConnection, HttpError, HttpResponse, Method, read_deadline,
 };
 use crate::protocol::{CallResult, Responder};
 use joinder_model::event::ApiList;
@@ -44,7 +44,7 @@ async fn get_over_kept_connection(
         None => ApiClient::LOCAL_ADMIN.connect().await?,
     };
     let response = connection
-        .request_until(list_deadline(), Method::Get, path)
+        .request_until(read_deadline(), Method::Get, path)
         .await?;
 
     // After a refusal, the next connection may have new credentials.

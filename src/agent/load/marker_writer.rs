@@ -5,7 +5,9 @@ use std::time::Duration;
 use tokio::time::sleep;
 
 use super::config_maps::{ApiObject, COLLECTION_PATH, ConfigMaps, parse_list};
-use crate::http_client::{ApiClient, HttpConnection, HttpError, Method, request_deadline};
+use crate::http_client::{
+    ApiClient, HttpConnection, HttpError, Method, read_deadline, request_deadline,
+};
 use crate::protocol::{CallResult, Responder};
 use joinder_model::event::{MarkerAction, MarkerWrite};
 use joinder_system::clock::Stamp;
@@ -52,7 +54,7 @@ impl MarkerWriter<'_> {
         self.report(number, began, MarkerAction::Created { revision });
 
         let list = connection
-            .request_until(request_deadline(), Method::Get, &self.objects.list_path())
+            .request_until(read_deadline(), Method::Get, &self.objects.list_path())
             .await?;
         let mut undeleted_count = 0;
         for marker in parse_list(&list).unwrap_or_default().markers {
@@ -72,7 +74,7 @@ impl MarkerWriter<'_> {
         let began = Stamp::now();
         let path = self.objects.marker_path(number);
         let response = connection
-            .request_until(request_deadline(), Method::Delete, &path)
+            .request_until(read_deadline(), Method::Delete, &path)
             .await?;
 
         // An object that a finalizer keeps comes back with its revision, in place of a status.

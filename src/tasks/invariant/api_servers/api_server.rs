@@ -20,7 +20,7 @@ pub(super) struct ApiServer<'a> {
 }
 
 impl ApiServer<'_> {
-    /// A `GET` of one object is always read from etcd.
+    /// A `GET` of one object always asks etcd: for the object, or since Kubernetes 1.38 for the revision that the cache must have.
     pub(super) async fn read_namespace(&self) -> Result<(), ApiError> {
         self.request(Method::Get, NAMESPACE_PATH).await.map(drop)
     }
