@@ -174,7 +174,8 @@ impl CallHandler {
                 node,
                 interval,
                 log,
-            } => sample_node(&node, log, interval, responder).await,
+                ignores_exits,
+            } => sample_node(&node, log, ignores_exits, interval, responder).await,
 
             // The proxies, which disturb kubeadm's calls on purpose.
             Call::Proxy { ipv6, api_servers } => self.run_proxy(ipv6, api_servers).await?,

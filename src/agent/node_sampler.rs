@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use futures_util::future::OptionFuture;
 use tokio::time::{Instant, sleep, sleep_until};
 
 use super::cgroup::CgroupFs;
@@ -33,13 +34,15 @@ const FILE_POLL_INTERVAL: Duration = Duration::from_millis(100);
 pub(super) async fn sample_node(
     node_name: &str,
     etcd_log_file: Option<String>,
+    ignores_exits: bool,
     interval: Duration,
     responder: &Responder,
 ) {
+    let exits = (!ignores_exits).then(|| follow_etcd_exits(responder));
     tokio::join!(
         sample_usage(interval, responder),
         follow_etcd_files(etcd_log_file, responder),
-        follow_etcd_exits(responder),
+        OptionFuture::from(exits),
         follow_registration(node_name, responder),
         follow_kubelet_log(responder)
     );

@@ -134,6 +134,9 @@ pub enum Call {
         interval: Duration,
         /// The file that etcd logs to; default: the log of its pod.
         log: Option<String>,
+        /// containerd 1.7 gives each event to only one listener, so a second one would take etcd's exits from the first.
+        #[serde(default)]
+        ignores_exits: bool,
     },
     /// Runs a proxy between the node's kubeadm and etcd until cancelled: [`CallResult::ProxyStarted`], then [`CallResult::ProxiedCall`] for each
     /// call and [`CallResult::FaultApplied`] for each call that a fault changes, then [`CallResult::Done`]. Also removes its `nft` rule.

@@ -1,12 +1,16 @@
 //! Existing clusters are found, followed and collected by the labels in the engine alone.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
+use joinder_agent::Call;
+use joinder_cluster::observe::Observer;
 use joinder_cluster::{ClusterTracker, InventoryError};
 use joinder_containers::engine::api::Subnet;
 use joinder_containers::engine::label::{self, Labels, Lifetime};
 use joinder_containers::engine::{ContainerEngine, ContainerSpec, NetworkAttachment, NetworkSpec};
+use joinder_model::state::Bus;
 use joinder_system::owner::Uncertainty;
 use joinder_system::stop::Stop;
 
@@ -250,4 +254,31 @@ async fn an_endpoint_that_the_cluster_holds_itself_is_used_for_joins_and_found_a
         assert!(cluster.load_balancer.is_none());
         assert_ne!(cluster.host_port, 0);
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_the_observer_of_a_run_listens_for_the_exits_of_etcd() {
+    static LISTENERS: AtomicUsize = AtomicUsize::new(0);
+    let rig = Rig::new();
+    rig.nodes.refuse_calls(|call| {
+        let listens = matches!(
+            call,
+            Call::SampleNode {
+                ignores_exits: false,
+                ..
+            }
+        );
+        LISTENERS.fetch_add(listens.into(), Ordering::Relaxed);
+        false
+    });
+    rig.run_and_retain(&standard_plan("one", "serial")).await;
+    assert!(LISTENERS.swap(0, Ordering::Relaxed) >= CONTROL_PLANES.len());
+    let engine: Arc<dyn ContainerEngine> = Arc::new(rig.engine.clone());
+    let cluster = joinder_cluster::attach(&engine, "one", TIMEOUT).await;
+
+    let observer = Observer::start_for_display(&cluster.expect("it exists").nodes, &Bus::new());
+    tokio::time::sleep(Duration::from_secs(3)).await;
+
+    assert!(!observer.read_state(|state| state.members.is_empty()));
+    assert_eq!(LISTENERS.load(Ordering::Relaxed), 0);
 }

@@ -42,6 +42,7 @@ pub struct Observer {
     sample_interval: Duration,
     /// Commands delete their nodes without notice, so that is no surprise.
     warns_of_lost_nodes: bool,
+    ignores_exits: bool,
     stop: CancellationToken,
     nodes: BTreeMap<String, ObservedNode>,
     /// The same nodes, for the tasks that compare their data and place the clients of the API server.
@@ -75,6 +76,16 @@ impl Observer {
         }
     }
 
+    /// For a command that only shows the state. It leaves etcd's exits to a run that may observe the same nodes.
+    pub fn start_for_display(nodes: &[Arc<Node>], events: &Bus) -> Self {
+        let mut observer = Self::start([], events);
+        observer.ignores_exits = true;
+        for node in nodes {
+            observer.add_node(node);
+        }
+        observer
+    }
+
     fn start_with_interval<'a>(
         nodes: impl IntoIterator<Item = &'a Arc<Node>>,
         sample_interval: Duration,
@@ -84,6 +95,7 @@ impl Observer {
             tasks: JoinSet::new(),
             sample_interval,
             warns_of_lost_nodes: true,
+            ignores_exits: false,
             events: events.clone(),
             stop: CancellationToken::new(),
             nodes: BTreeMap::new(),
@@ -122,7 +134,8 @@ impl Observer {
             self.spawn_sampler(sampler, node, &stop);
             self.spawn_clients_if_others_have_them(node, &stop);
         }
-        self.spawn_sampler(Sampler::Usage, node, &stop);
+        let ignores_exits = self.ignores_exits;
+        self.spawn_sampler(Sampler::Usage { ignores_exits }, node, &stop);
     }
 
     fn spawn_sampler(&mut self, sampler: Sampler, node: &Arc<Node>, stop: &CancellationToken) {
@@ -241,7 +254,7 @@ enum Sampler {
         warns_if_lost: bool,
     },
     /// CPU, memory, etcd's metrics, and notices from logs.
-    Usage,
+    Usage { ignores_exits: bool },
 }
 
 impl Sampler {
@@ -274,7 +287,9 @@ impl Sampler {
             Self::Member { interval, .. } => {
                 publish_member_samples(agent, node, interval, events).await
             }
-            Self::Usage => publish_usage_samples(agent, node, events).await,
+            Self::Usage { ignores_exits } => {
+                publish_usage_samples(agent, node, ignores_exits, events).await
+            }
         }
     }
 
@@ -341,12 +356,14 @@ fn stretch_for_slow_machine(interval: Duration) -> Duration {
 async fn publish_usage_samples(
     agent: &Agent,
     node: &Node,
+    ignores_exits: bool,
     events: &Bus,
 ) -> Result<Infallible, AgentError> {
     let mut replies = agent.call(Call::SampleNode {
         node: node.name.clone(),
         interval: USAGE_INTERVAL,
         log: node.etcd_log().map(str::to_owned),
+        ignores_exits,
     });
 
     loop {

@@ -60,7 +60,7 @@ async fn ask_until_yes_or_no(name: &str, signals: &Signals) -> anyhow::Result<Op
     // Control planes whose containers do not run cannot be sampled, but they matter for the advice.
     let mut absent_control_planes = cluster.absent.clone();
     absent_control_planes.retain(|node| node.role == Role::ControlPlane);
-    let observer = Observer::start(&cluster.nodes, &Bus::new());
+    let observer = Observer::start_for_display(&cluster.nodes, &Bus::new());
 
     let stop = &signals.stop.soft;
     let deadline = Instant::now() + MAX_SAMPLING_TIME;

@@ -88,7 +88,7 @@ impl<'a> Watcher<'a> {
         Self {
             args,
             // Samples etcd in the nodes that are added later. Only its state is read, so nothing listens to its events.
-            observer: Observer::start(std::iter::empty(), &Bus::new()),
+            observer: Observer::start_for_display(&[], &Bus::new()),
             // Connects to the nodes.
             tracker: ClusterTracker::new(engine.clone()),
             engine,
