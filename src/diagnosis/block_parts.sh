@@ -71,8 +71,11 @@ ask_etcd() { etcdctl "$@"; }
 members=$(ask_etcd member list | grep 'started, ') || give_up "etcd's member list cannot be read"
 
 ## read-members-of-peer
-# For a node that may reach no API server.
-members=$(curl -fsS -m 10 --noproxy '*' --cacert "$pki/etcd/ca.crt" --cert "$pki/etcd/healthcheck-client.crt" --key "$pki/etcd/healthcheck-client.key" -d '{}' "$peer/v3/cluster/member/list" | grep peerURLs) || give_up "etcd's member list cannot be read"
+# For a node that may reach no API server. Under AppArmor, curl may only read files in home and temporary directories.
+keys=$(mktemp -d /root/etcd-client-XXXX)
+trap 'rm -r "$keys"' EXIT
+cp "$pki/etcd/ca.crt" "$pki/etcd/healthcheck-client.crt" "$pki/etcd/healthcheck-client.key" "$keys"
+members=$(curl -fsS -m 10 --noproxy '*' --cacert "$keys/ca.crt" --cert "$keys/healthcheck-client.crt" --key "$keys/healthcheck-client.key" -d '{}' "$peer/v3/cluster/member/list" | grep peerURLs) || give_up "etcd's member list cannot be read"
 
 ## check-address-unlisted
 echo "$members" | lacks -F "//$address:" || give_up "etcd has a member at $address"

@@ -32,6 +32,9 @@ const OTHER_FILES: &str = "/proc/1/comm /var/lib/etcd/member/snap/db /DATA_DIR/m
     /root/old.crt /root/old/pki/ca.crt /root/old/pki/front-proxy-ca.crt /root/old/pki/etcd/ca.crt \
     /root/new/ca.crt /root/new/front-proxy-ca.crt /root/new/etcd/ca.crt";
 
+/// A block that has copied a key for curl removes that copy however it ends.
+const REMOVAL_OF_OWN_COPY: &str = "rm -r copied-keys";
+
 /// A command that removes, moves, replaces or stops something.
 static CHANGE: LazyLock<Regex> = LazyLock::new(|| {
     regex(
@@ -170,6 +173,7 @@ f3, unstarted, , https://192.0.2.99:2380, , true"
 fn find_change(log: &str) -> Option<&str> {
     log.lines()
         .filter_map(|line| line.strip_prefix("succeeded "))
+        .filter(|call| *call != REMOVAL_OF_OWN_COPY)
         .find(|call| CHANGE.find(call).is_some_and(|found| found.start() == 0))
 }
 

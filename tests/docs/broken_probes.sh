@@ -33,6 +33,7 @@ simulate() {
     etcdctl*) simulate_etcdctl "${@:2}" ;;
     'id -u') echo 0 ;;
     kubectl*) simulate_kubectl "${@:2}" ;;
+    mktemp*/etcd-client-XXXX) echo copied-keys ;;
     mktemp*) echo "$HOME/kept" ;;
     'uname -n') echo "$HOST" ;;
     'xargs -r '*) local ids; read -r ids || return 0; "${@:3}" "$ids" ;;

@@ -2,6 +2,7 @@
 
 mod broken_probes;
 mod ci_cache;
+mod confined_curl;
 #[path = "../common/files.rs"]
 mod files;
 mod installers;

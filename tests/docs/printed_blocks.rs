@@ -31,7 +31,9 @@ const KUBECTL: &str = "case $* in
   delete*) rm nodes ;;
 esac";
 
-const CURL: &str = "echo peerURLs $(cat members)";
+/// Like one under `AppArmor`, it only reads a key in root's home directory.
+const CURL: &str = r#"while [ "$1" != --key ]; do shift; done
+case $2 in ./root/*) [ -s "$2" ] && echo peerURLs $(cat members) ;; *) exit 58 ;; esac"#;
 const REFUSED: &str = "echo 'The connection to the server 192.0.2.10:6443 was refused' >&2; exit 1";
 const NO_BACKEND: &str = "echo 'error: client rate limiter Wait returned an error: context deadline exceeded - error from a previous attempt: EOF' >&2; exit 1";
 
@@ -75,6 +77,9 @@ fn half_joined_node() -> StubMachine {
     node.write("health", &[FIRST_IS_HEALTHY, SECOND_IS_HEALTHY].concat());
     node.write(DATA, "data");
     node.write(KEY, "key");
+    for name in ["ca.crt", "healthcheck-client.crt", "healthcheck-client.key"] {
+        node.write(&format!("etc/kubernetes/pki/etcd/{name}"), name);
+    }
     node.write(
         MANIFEST,
         "- --initial-advertise-peer-urls=https://192.0.2.13:2380\n  path: ./var/lib/etcd\n  name: etcd-data\n",
@@ -278,6 +283,8 @@ fn the_reset_waits_for_the_block_on_the_other_machine() {
             node.stub("bin/curl", curl);
             assert_stops(&node, &reset, "cannot be read");
         }
+        let copies_for_curl = node.run("ls root | grep -c etcd-client", &[]);
+        assert_eq!(copies_for_curl.stdout, b"0\n");
 
         node.stub("bin/curl", CURL);
         node.write("members", VOTERS);

@@ -35,6 +35,9 @@ fn control_plane_node() -> StubMachine {
     for name in ["etcd", "kube-apiserver", "kube-controller-manager"] {
         node.write(&format!("etc/kubernetes/manifests/{name}.yaml"), MANIFEST);
     }
+    for name in ["ca.crt", "server.crt", "server.key"] {
+        node.write(&format!("etc/kubernetes/pki/etcd/{name}"), name);
+    }
     node.write(DATABASE, "live");
     node.write("root/etcd-2026-01-02-030405.db", "chosen");
     node.write("root/etcd-snapshot.db", "sorts last");

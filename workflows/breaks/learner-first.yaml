@@ -20,8 +20,8 @@ tasks:
       /usr/bin/kubeadm join phase control-plane-prepare all --config /kind/kubeadm.conf
       first=$(sed -n 's|.*server: https://\(.*\):6443|\1|p' /etc/kubernetes/admin.conf)
       address=$(ip -4 address show eth0 | grep -oP 'inet \K[^/]+')
-      cd /etc/kubernetes/pki/etcd
-      curl --silent --show-error --cacert ca.crt --cert healthcheck-client.crt --key healthcheck-client.key \
+      cp /etc/kubernetes/pki/etcd/{ca.crt,healthcheck-client.*} /tmp # AppArmor may keep curl out of /etc
+      curl --silent --show-error --cacert /tmp/ca.crt --cert /tmp/healthcheck-client.crt --key /tmp/healthcheck-client.key \
         "https://$first:2379/v3/cluster/member/add" --data "{\"peerURLs\": [\"https://$address:2380\"]}"
       exec /usr/bin/kubeadm "$@" --skip-phases preflight
       END

@@ -47,8 +47,8 @@ tasks:
     nodes: cp3
     script: |
       # kubeadm renews etcd's own certificates meanwhile, and restarts this node's member
-      pki=/etc/kubernetes/pki client=/etc/kubernetes/pki/apiserver-etcd-client
-      ask() { curl -sS --cacert $pki/etcd/ca.crt --cert $client.crt --key $client.key "$1/v3/$2" -d "$3"; }
+      cp /etc/kubernetes/pki/{etcd/ca.crt,apiserver-etcd-client.*} /tmp # AppArmor may keep curl out of /etc
+      ask() { curl -sS --cacert /tmp/ca.crt --cert /tmp/apiserver-etcd-client.crt --key /tmp/apiserver-etcd-client.key "$1/v3/$2" -d "$3"; }
       other=$(ask https://127.0.0.1:2379 cluster/member/list '{}' | jq -r '.members[] | select(.name | endswith("-1")) | .clientURLs[0]')
       echo "{\"key\": \"$(echo -n large | base64)\", \"value\": \"$(head -c 1000000 /dev/zero | base64 -w 0)\"}" >/tmp/large.json
 

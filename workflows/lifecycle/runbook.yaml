@@ -103,7 +103,10 @@ tasks:
       data=$(data_dir) url=$(flag etcd initial-advertise-peer-urls) metrics_url=$(flag etcd listen-metrics-urls)
       : "${data:?}" "${url:?}" "${metrics_url:?}" "${pki:?}" "${peer:?}"
       if [ "$peer" != none ]; then
-        members=$(curl -fsS -m 10 --noproxy '*' --cacert $pki/ca.crt --cert $pki/server.crt --key $pki/server.key -d '{}' "https://$peer:2379/v3/cluster/member/list")
+        keys=$(mktemp -d /root/etcd-client-XXXX) # AppArmor may keep curl out of /etc
+        trap 'rm -r "$keys"' EXIT
+        cp $pki/ca.crt $pki/server.crt $pki/server.key "$keys"
+        members=$(curl -fsS -m 10 --noproxy '*' --cacert "$keys/ca.crt" --cert "$keys/server.crt" --key "$keys/server.key" -d '{}' "https://$peer:2379/v3/cluster/member/list")
         [[ $members = *peerURLs* ]] || give_up "$peer has sent no member list"
         IFS=, read -ra urls <<<"$url"
         for url in "${urls[@]}"; do

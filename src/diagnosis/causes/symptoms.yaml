@@ -187,10 +187,11 @@ symptoms:
   - "etcd cluster is not available"
   check:
     how: >-
-      on {node}, run this with the address of each control-plane node. A timeout or "No route" means a firewall or a wrong address, "refused" means that the member is down, and a TLS error means a wrong CA or clock
+      on {node}, run this as root with the address of each control-plane node. A timeout or "No route" means a firewall or a wrong address, "refused" means that the member is down, and a TLS error means a wrong CA or clock
+    # AppArmor may keep curl out of /etc, but not from reading a pipe.
     command: >-
-      curl -sS -m 5 --cacert /etc/kubernetes/pki/etcd/ca.crt --cert /etc/kubernetes/pki/etcd/healthcheck-client.crt
-      --key /etc/kubernetes/pki/etcd/healthcheck-client.key https://{address}:2379/health
+      curl -sS -m 5 --cacert <(cat /etc/kubernetes/pki/etcd/ca.crt) --cert <(cat /etc/kubernetes/pki/etcd/healthcheck-client.crt)
+      --key <(cat /etc/kubernetes/pki/etcd/healthcheck-client.key) https://{address}:2379/health
 
 - id: etcd-call-timed-out
   phases: [etcd-join]

@@ -4,9 +4,15 @@
 address=$1
 cd "$2" || exit
 
-served_at() { # HOST PORT
-  curl -gsk -m 5 --noproxy '*' --cert etcd/peer.crt --key etcd/peer.key -o /dev/null -w '%{certs}' "https://$1:$2/" | sed -n '/BEGIN/,/END/p;/END/q'
+# Not with curl, which a host's AppArmor profile may keep from reading the key.
+connect() { # HOST PORT
+  # etcd would log a client without a certificate. A node with an external etcd has none.
+  # shellcheck disable=SC2086 # a list of flags
+  timeout 5 openssl s_client -connect "$1:$2" $identity </dev/null 2>&1
 }
+
+identity=
+[ ! -e etcd/peer.key ] || identity='-cert etcd/peer.crt -key etcd/peer.key'
 
 ports="$3 apiserver"
 [ ! -e /etc/kubernetes/manifests/etcd.yaml ] || ports="$ports 2379 etcd/server 2380 etcd/peer"
@@ -14,9 +20,10 @@ ports="$3 apiserver"
 set -- $ports
 while [ $# -gt 0 ]; do
   # While calls are recorded, joinder's proxy answers for etcd at all addresses but loopback. Peers are not served there.
-  served=$(served_at localhost "$1")
-  [ -n "$served" ] || served=$(served_at "$address" "$1")
-  if [ -z "$served" ]; then echo "port $1 does not answer"; exit 1; fi
+  output=$(connect localhost "$1")
+  case $output in *BEGIN*) ;; *) output=$(connect "$address" "$1") ;; esac
+  served=$(echo "$output" | sed -n '/BEGIN/,/END/p;/END/q')
+  if [ -z "$served" ]; then echo "port $1 does not answer: $(echo "${output:-timeout}" | head -n 1)"; exit 1; fi
   if [ "$served" != "$(cat "$2.crt")" ]; then echo "port $1 presents another certificate than the file $2.crt"; exit 1; fi
   shift 2
 done

@@ -75,7 +75,7 @@ publish_pods() {
   for manifest; do
     [ -e "$manifest" ] || continue
     component=$(basename "$manifest" .yaml)
-    api POST "$pods?dryRun=All" application/yaml <"$manifest" |
+    api POST "$pods?dryRun=All" application/yaml <<<"$(<"$manifest")" |
       jq --arg node "$name" --arg hash "$(cksum <"$manifest")" '
         .metadata |= {name: "\(.name)-\($node)", labels, annotations: (.annotations + {"kubernetes.io/config.hash": $hash})}
         | .spec.nodeName = $node' >"$WORK/pod.json"

@@ -3,7 +3,8 @@
 # shellcheck source-path=SCRIPTDIR
 
 export LC_ALL=C
-export WORK=/run/compare
+# Under a host's AppArmor profile, curl may only use files in /tmp and home directories, even as its standard input and output.
+export WORK=/tmp/compare
 export RECORD=$WORK/record
 export CONFIG=/tmp/kubeadm.yaml
 # What is restored before each scenario, and recorded before and after kubeadm. Scenarios keep their own files in /srv.
