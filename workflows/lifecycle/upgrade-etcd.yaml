@@ -1,6 +1,7 @@
 # yaml-language-server: $schema=../../schema/workflow.v2.json
 # kubeadm upgrades etcd when the tag of etcd's image in its configuration changes. Members of two versions work together meanwhile.
 # 3.5.20 or newer: older ones lose promotions on the way to 3.6 (bugs/promotion-lost-on-upgrade.yaml). kubeadm 1.36 cannot start etcd 3.5.
+# Before an upgrade to 3.7, etcd asks for 3.6.11 or newer.
 version: 2
 summary: kubeadm upgrades etcd by a minor version, and no acknowledged write is lost
 vars: {controlPlanes: 3}

@@ -57,7 +57,8 @@ pub struct Upgrade {
     /// The new version of Kubernetes, `v1.37.3`, a label such as `ci/latest`, or `v1.37` for any patch version. kubeadm supports one minor version at a time.
     /// `current` installs nothing: the nodes' kubeadm applies the configuration and its patches again.
     pub to: String,
-    /// The new version of etcd. Default: that of the node image. kubeadm never installs an older etcd.
+    /// The new version of etcd. Default: that of the node image. kubeadm never installs an older etcd. Before an upgrade to 3.7,
+    /// [etcd asks for 3.6.11 or newer](https://etcd.io/docs/v3.7/upgrades/upgrade_3_7/) on all members; joinder does not enforce that.
     pub etcd: Option<String>,
     /// The target nodes. The first control-plane node must be upgraded before others, or together with them. Nodes that have not joined only get the
     /// new binaries. Default: all.
