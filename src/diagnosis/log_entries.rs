@@ -1,4 +1,4 @@
-//! Splits pasted text into the entries that programs have written: it undoes colours, quote marks, wrapped lines, and the escapes of Ansible and JSON.
+//! Splits pasted text into the entries that programs have written: it undoes colours, quote marks, line numbers, wrapped lines, and the escapes of Ansible and JSON.
 
 use std::borrow::Cow;
 use std::io::{self, BufRead, Read};
@@ -17,6 +17,8 @@ const MAX_JOINED_BYTES: usize = 8 << 10;
 
 /// The journal has no output of kubeadm under these names.
 const COMPONENT_UNITS: [&str; 5] = ["kubelet", "etcd", "containerd", "crio", "dockerd"];
+
+const LINE_NUMBER_SEPARATORS: [&str; 5] = ["\t", ": ", ":", " | ", " │ "];
 
 /// The byte that begins a terminal's code for a colour.
 const ANSI_ESCAPE: u8 = b'\x1b';
@@ -97,11 +99,8 @@ pub(super) fn read_lines(
         if memchr::memchr(ANSI_ESCAPE, &bytes).is_some() {
             file_line = without_colours(&file_line).into();
         }
-        ansible.read_line(
-            without_quote_marks(file_line.trim_end_matches(['\n', '\r'])),
-            line_number,
-            &mut on_decoded_line,
-        );
+        let line = without_quote_marks(file_line.trim_end_matches(['\n', '\r']));
+        ansible.read_line(without_line_number(line), line_number, &mut on_decoded_line);
 
         // A line that is longer than the limit arrives in pieces, which share its number.
         if bytes.ends_with(b"\n") {
@@ -116,6 +115,22 @@ fn without_quote_marks(mut line: &str) -> &str {
         line = quoted.strip_prefix(' ').unwrap_or(quoted);
     }
     line
+}
+
+/// Removes the number that `cat -n`, `grep -n` or an editor has put before a line.
+fn without_line_number(line: &str) -> &str {
+    let from_number = line.trim_start();
+    let after_number = from_number.trim_start_matches(|c: char| c.is_ascii_digit());
+    let has_number = after_number.len() < from_number.len();
+    let is_time = after_number
+        .strip_prefix(':')
+        .is_some_and(|rest| rest.starts_with(|c: char| c.is_ascii_digit()));
+
+    let mut separators = LINE_NUMBER_SEPARATORS.iter();
+    match separators.find_map(|separator| after_number.strip_prefix(separator)) {
+        Some(text) if has_number && !is_time => text,
+        _ => line,
+    }
 }
 
 /// Gives the same result as `String::from_utf8_lossy`, but is faster for valid UTF-8.
@@ -136,7 +151,7 @@ fn split_escaped_lines(file_line: &str, mut on_line: impl FnMut(&str)) {
     }
 
     for line in unescape(file_line).split(['\n', '\r']) {
-        on_line(line);
+        on_line(without_line_number(line));
     }
 }
 

@@ -541,3 +541,30 @@ fn five_candidates_are_listed_and_the_others_are_kept() {
     assert_eq!(count_listed(&[]), 5);
     assert_eq!(count_listed(&["-v"]), candidates.len());
 }
+
+#[test]
+fn a_line_number_is_not_the_name_of_a_node() {
+    let lines = [
+        "root@cp-b:~# kubeadm join api.example.test:6443 --control-plane",
+        "[preflight] Running pre-flight checks",
+        "[check-etcd] Checking that the etcd cluster is healthy",
+        NOT_STARTED.trim_end(),
+    ];
+
+    // cat -n, grep -n, and what editors and pagers show
+    for prefix in ["     N\t", "N:", "N: ", "  N | ", "  N │ "] {
+        let numbered: Vec<String> = (1..)
+            .zip(lines)
+            .map(|(number, line)| prefix.replace('N', &number.to_string()) + line)
+            .collect();
+
+        for line_end in ["\n", "\r"] {
+            let expected = stdout_of(&explain_text(&lines.join(line_end)));
+
+            let output = explain_text(&numbered.join(line_end));
+
+            assert!(expected.contains("on cp-b"), "{expected}");
+            assert_eq!(stdout_of(&output), expected, "{prefix} {line_end:?}");
+        }
+    }
+}
