@@ -8,6 +8,7 @@ use std::process::{Child, Stdio};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use serde_json::Value;
+use tempfile::TempDir;
 
 use crate::assertions::assert_contains;
 use crate::files::files_below;
@@ -543,4 +544,32 @@ fn a_dry_run_says_that_retain_keeps_the_cluster() {
 fn the_plan_of_a_dry_run_is_shown() {
     let output = joinder(&["run", "--dry-run", "workflows/join/five-parallel.yaml"]);
     insta::assert_snapshot!("dry_run", stdout_of(&output));
+}
+
+#[test]
+fn arguments_after_a_path_in_cmd_are_told_from_spaces_in_the_path() {
+    let directory = TempDir::new().expect("a directory");
+    std::fs::create_dir(directory.path().join("tools - old")).expect("created");
+    for script in ["e2e.sh", "tools - old/e2e.sh"] {
+        std::fs::write(directory.path().join(script), "").expect("written");
+    }
+
+    for (keys, code) in [
+        ("cmd: ./e2e.sh --focus x", 3),
+        ("cmd: ./e2e.sh all", 3),
+        ("cmd: ./built-later --focus x", 3),
+        ("cmd: ../e2e.sh all, dir: tools - old", 3),
+        ("cmd: tools - old/e2e.sh", 0),
+        ("cmd: ./built later/e2e.sh", 0),
+        ("cmd: '{{ .env.ARTIFACTS }}/e2e.sh'", 0),
+    ] {
+        let workflow = format!("version: 2\ntasks: [{{name: test, {keys}}}]");
+        std::fs::write(directory.path().join("w.yaml"), workflow).expect("written");
+
+        let mut joinder = command(&["lint", "w.yaml"]);
+        let output = joinder.current_dir(&directory).output().expect("started");
+
+        assert_eq!(output.status.code(), Some(code), "{keys}: {output:?}");
+        assert_eq!(stderr_of(&output).contains("`args:"), code != 0, "{keys}");
+    }
 }

@@ -24,6 +24,7 @@ use joinder_system::shell;
 
 /// Time between SIGTERM and SIGKILL.
 const GRACE_PERIOD: Duration = Duration::from_secs(10);
+const USE_ARGS: &str = "put the arguments into `args: [..]`";
 
 /// Runs a command on the machine where joinder runs.
 ///
@@ -76,12 +77,12 @@ impl RunStep for Cmd {
     }
 
     fn check(&self, path: &KeyPath, _: &mut PlannedCluster, findings: &mut Findings<'_>) {
-        if self.program.contains(char::is_whitespace) && !self.program.contains('/') {
+        if self.has_arguments_in_program() {
             let message = format!(
                 "`cmd` must be only a program, but {:?} contains arguments",
                 self.program
             );
-            findings.report_with_help(path, message, "put the arguments into `args: [..]`");
+            findings.report_with_help(path, message, USE_ARGS);
         }
     }
 
@@ -97,6 +98,17 @@ impl RunStep for Cmd {
 }
 
 impl Cmd {
+    /// A path may contain spaces, and may not exist until an earlier task has run. So this is only true if it is clear.
+    fn has_arguments_in_program(&self) -> bool {
+        let Some((first_word, _)) = self.program.split_once(char::is_whitespace) else {
+            return false;
+        };
+        let is_file = |path: &str| self.dir.clone().unwrap_or_default().join(path).is_file();
+
+        let has_flag = self.program.contains(" -");
+        !is_file(&self.program) && (!self.program.contains('/') || has_flag || is_file(first_word))
+    }
+
     /// The program and its arguments, among which may be a shell script.
     pub(crate) fn unquoted_line(&self) -> String {
         format!("{} {}", self.program, self.args.join(" "))
@@ -262,10 +274,13 @@ fn check_exit(program: &Program, result: ProcessResult, redactor: &Redactor) -> 
             check_no_survivors(&command, &result.survivors, redactor)?;
             Err(StepError::Stopped)
         }
-        ProcessExit::NotStarted(reason) => Err(StepError::NotStarted {
-            command,
-            reason: redactor.redact(&reason),
-        }),
+        ProcessExit::NotStarted(mut reason) => {
+            if command.contains(' ') {
+                reason = format!("{reason}; if `cmd` is more than a path, {USE_ARGS}");
+            }
+            let reason = redactor.redact(&reason);
+            Err(StepError::NotStarted { command, reason })
+        }
     }
 }
 
@@ -312,6 +327,21 @@ mod tests {
                 "{message}"
             );
             assert!(!message.contains("hunter2"), "{message}");
+        }
+    }
+
+    #[test]
+    fn a_path_with_a_space_that_does_not_start_gets_a_hint() {
+        for (path, has_hint) in [("./built-later all", true), ("./built-later", false)] {
+            let program = Program {
+                program: path.to_owned(),
+                ..Program::default()
+            };
+            let result = ProcessResult::without_leftovers(ProcessExit::NotStarted("no".into()));
+
+            let error = check_exit(&program, result, &Redactor::new([])).expect_err("it fails");
+
+            assert_eq!(error.to_string().contains(USE_ARGS), has_hint, "{error}");
         }
     }
 }
