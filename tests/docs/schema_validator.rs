@@ -65,7 +65,7 @@ fn files_that_the_schema_can_know_to_be_bad_are_refused_by_it() {
         "no-step",
         "no-tasks",
         "wrong-type",
-        "number-in-quotes",
+        "number-in-words",
         "value-missing",
         "no-version",
         "list-at-the-top",

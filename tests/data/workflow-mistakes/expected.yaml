@@ -246,3 +246,9 @@
   answer: The user has said what replaces the binary.
   has: 'upgrade'
   exitCode: 0
+
+- files: [values-in-quotes.yaml]
+  answer: Quotes do not change a number or a boolean, and a summary may be empty.
+  has: 'control-plane-2'
+  lacks: 'warning|error:'
+  exitCode: 0

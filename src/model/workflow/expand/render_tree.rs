@@ -56,6 +56,12 @@ pub fn render_case(
             renderer.render_node(node, values);
         }
     }
+    // Other keys need a value, because their defaults would silently change the test.
+    if let YamlValue::Map(entries) = &mut root.value {
+        entries.retain(|it| {
+            it.key != "summary" || !it.node.as_scalar().is_some_and(YamlScalar::is_null)
+        });
+    }
     if let Some(invariants) = root.get_mut("invariants") {
         drop_empty_entries(invariants);
     }
@@ -112,8 +118,8 @@ impl TreeRenderer<'_> {
         }
     }
 
-    /// Replaces a scalar that contains a template with the result. It then no longer counts as quoted, so that `"{{ .vars.n }}"` can be read
-    /// as a number. If the template fails, the scalar is marked, so that reading it causes no second error.
+    /// Replaces a scalar that contains a template with the result. It then no longer counts as quoted, so that `"{{ .vars.n }}"` can become
+    /// a number in JSON. If the template fails, the scalar is marked, so that reading it causes no second error.
     fn render_scalar(
         &mut self,
         scalar: &mut YamlScalar,

@@ -44,13 +44,9 @@ impl<'a> NodeDeserializer<'a> {
         DecodeError::invalid_type(found, expected).at_node(self.node)
     }
 
-    /// Reads a whole number without a sign or quotes that fits into `T`. `expected` describes such a number for the error message.
+    /// Reads a whole number without a sign that fits into `T`. `expected` describes such a number for the error message.
     fn read_number<T: std::str::FromStr>(self, expected: &'static str) -> Result<T, DecodeError> {
-        let YamlScalar { text, style, .. } = self.read_scalar(&expected)?;
-        if *style == ScalarStyle::Quoted {
-            let error = DecodeError::new(format!("expected {expected}, found the text {text:?}"));
-            return Err(error.with_help("remove the quotes").at_node(self.node));
-        }
+        let text = &self.read_scalar(&expected)?.text;
 
         // `parse` alone would accept a `+`
         let has_only_digits = text.bytes().all(|byte| byte.is_ascii_digit());
@@ -60,12 +56,9 @@ impl<'a> NodeDeserializer<'a> {
         Err(self.wrong_type(Unexpected::Str(text), &expected))
     }
 
-    /// Reads `true` or `false` without quotes. YAML 1.1's other words, such as `yes`, are refused.
+    /// Reads `true` or `false`. YAML 1.1's other words, such as `yes`, are refused.
     fn read_bool(self) -> Result<bool, DecodeError> {
-        let YamlScalar { text, style, .. } = self.read_scalar(&"true or false")?;
-        if *style == ScalarStyle::Quoted {
-            return Err(self.not_a_bool(text).with_help("remove the quotes"));
-        }
+        let text = &self.read_scalar(&"true or false")?.text;
         parse_bool(text).ok_or_else(|| self.not_a_bool(text))
     }
 

@@ -1,4 +1,4 @@
 version: 2
-cluster: {controlPlanes: "3"}
+cluster: {controlPlanes: "three"}
 tasks:
 - {name: init, init: {}}
