@@ -194,6 +194,20 @@ fn warn_of_unusable_node_address(document: &Document, reader: &mut Reader) {
     }
 }
 
+/// A file without an endpoint is right for a single control-plane node, unless it tries to set one.
+pub(super) fn warn_of_misspelt_endpoint(documents: &[Document], reader: &mut Reader) {
+    let has_endpoint = documents.iter().any(|it| it.text(ENDPOINT).is_some());
+    if let Some(position) = reader.misspelt_endpoint
+        && !has_endpoint
+    {
+        reader.warnings.retain(|it| it.position != Some(position));
+        reader.warn_of_refusal(
+            position,
+            "kubeadm ignores this key, and then joins no second control-plane node; did you mean `controlPlaneEndpoint`?",
+        );
+    }
+}
+
 /// The versions of kubeadm's own documents are checked when they are read.
 pub(super) fn warn_of_wrong_api_version(document: &Document, reader: &mut Reader) {
     let expected = match document.kind {

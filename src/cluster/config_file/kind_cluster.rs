@@ -10,7 +10,7 @@ use super::document::{
 };
 use super::kind_json_patch::{apply_json_patch, removes_value};
 use super::shape::Shape::{self, Any, Boolean, Fields, List, Text};
-use super::yaml_to_json::{MissingMount, Reader, items_of, position_at, text_of};
+use super::yaml_to_json::{MissingMount, Reader, items_of, position_at, scalar_to_json, text_of};
 use crate::kubeadm::overrides::{CLUSTER_CONFIGURATION, INIT_CONFIGURATION, JOIN_CONFIGURATION};
 use joinder_model::workflow::file::{YamlNode, YamlValue};
 use joinder_model::workflow::{
@@ -179,10 +179,8 @@ impl KindCluster<'_> {
                 continue;
             };
 
-            let is_switched_off = entry
-                .node
-                .as_scalar()
-                .is_some_and(|value| value.text == "false");
+            let value = entry.node.as_scalar().map(scalar_to_json);
+            let is_switched_off = matches!(value, Some(Value::Bool(false) | Value::Null));
             if !is_switched_off {
                 let message = format!("`{key}` is ignored: {reason}");
                 self.reader.leave_out(*key, entry.key_position, message);

@@ -11,8 +11,8 @@ use super::conflicts::{check_repeated_kinds, warn_of_conflicts};
 use super::document::{Document, KUBERNETES_VERSION};
 use super::find_documents::{Paste, find_kubeadm_documents};
 use super::hidden_mistakes::{
-    warn_of_missing_or_exclusive_settings, warn_of_mistakes_in_replaced_values,
-    warn_of_wrong_api_version,
+    warn_of_missing_or_exclusive_settings, warn_of_misspelt_endpoint,
+    warn_of_mistakes_in_replaced_values, warn_of_wrong_api_version,
 };
 use super::kept_mistakes::warn_of_mistakes_in_kept_values;
 use super::kind_cluster::{has_api_version_of_kind, is_kind_cluster, read_kind_cluster};
@@ -226,6 +226,7 @@ fn check_documents(documents: &[Document], format: Format, reader: &mut Reader) 
     if format == Format::Kubeadm {
         check_repeated_kinds(documents, reader);
         warn_of_mixed_ip_families(documents, reader);
+        warn_of_misspelt_endpoint(documents, reader);
         for document in documents {
             warn_of_wrong_api_version(document, reader);
             warn_of_missing_or_exclusive_settings(document, reader);

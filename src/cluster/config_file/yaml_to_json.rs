@@ -25,6 +25,8 @@ pub(super) struct Reader {
     /// Those of the warnings that are about something that kubeadm refuses.
     pub(super) refusals: Vec<Problem>,
     pub(super) omissions: Omissions,
+    /// The key that was probably meant to be `controlPlaneEndpoint`.
+    pub(super) misspelt_endpoint: Option<Position>,
     /// Whether the documents are inside a workflow, so that the test cluster gets them as they are.
     pub(super) is_inline: bool,
 }
@@ -333,6 +335,10 @@ impl Reader {
                 remember_from(&json!({name: value.text}));
             }
 
+            if meant == Some("controlPlaneEndpoint") {
+                self.misspelt_endpoint = Some(entry.key_position);
+            }
+
             let help = meant.map(|name| format!("did you mean `{name}`?"));
             if matches!(map_shape, Shape::OpenFields(_)) {
                 self.warn_of_possibly_newer_key(entry, help);
@@ -377,7 +383,7 @@ fn whole_float(value: &Value) -> Option<i64> {
 }
 
 /// By the rules of YAML 1.1, in which `yes` is a boolean.
-fn scalar_to_json(scalar: &YamlScalar) -> Value {
+pub(super) fn scalar_to_json(scalar: &YamlScalar) -> Value {
     if scalar.style != ScalarStyle::Plain {
         return scalar.text.as_str().into();
     }

@@ -317,3 +317,28 @@
   answer: Refused, because kubeadm would never see the documents that it refuses.
   has: 'kubeadm config migrate'
   exitCode: 3
+
+- files: [kind-default-cni-stays.yaml, kind-default-cni-stays-by-no.yaml]
+  command: lint
+  answer: They ask for nothing that joinder leaves out.
+  has: 'which joinder can use'
+  lacks: 'warning'
+  exitCode: 0
+
+- files: [endpoint-misspelt.yaml]
+  command: lint
+  answer: The file is meant for several control-plane nodes, and kubeadm joins no second one.
+  has: '(?s)error: kubeadm ignores this key.*`controlPlaneEndpoint`.*FILE:3:1'
+  lacks: 'is no key here'
+  exitCode: 3
+
+- files: [endpoint-misspelt.yaml]
+  command: explain
+  answer: It agrees with `lint`.
+  has: 'will break a join'
+  exitCode: 100
+
+- files: [endpoint-misspelt.yaml]
+  answer: The failure can be reproduced.
+  has: 'warning: kubeadm ignores this key'
+  exitCode: 0
