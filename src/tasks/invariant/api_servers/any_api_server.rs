@@ -75,7 +75,7 @@ impl Rule for AnyApiServer {
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum ApiProbe {
     TokensAndSecrets,
-    /// This takes a hundred requests to each server.
+    /// This takes a hundred requests to each server, and one more for each CRD.
     AlsoAllResources,
 }
 

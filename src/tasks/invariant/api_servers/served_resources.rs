@@ -7,7 +7,8 @@ use futures_util::future::join_all;
 use super::api_server::{ApiError, ApiServer, Problem};
 use joinder_agent::{ApiSurvey, Call, CallResult, FailedList};
 
-const SURVEY_TIMEOUT: Duration = Duration::from_secs(30);
+/// A survey has a request for each CRD, and the agent limits the time of each. So this only ends the wait for an agent that hangs.
+const SURVEY_TIMEOUT: Duration = Duration::from_mins(10);
 const MAX_NAMED_RESOURCES: usize = 3;
 
 pub(super) async fn compare_resources(servers: &[ApiServer<'_>]) -> Vec<Problem> {
