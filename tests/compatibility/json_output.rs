@@ -12,7 +12,8 @@ use serde_json::{Value, json};
 use super::mock_engine;
 use super::searches::stored_search;
 use super::support::{
-    FIFTH, FIRST, FOURTH, Folder, RELEASES, SECOND, SEVENTH, SIXTH, THIRD, lost_fields, parse_json,
+    EIGHTH, FIFTH, FIRST, FOURTH, Folder, RELEASES, SECOND, SEVENTH, SIXTH, THIRD, lost_fields,
+    parse_json,
 };
 
 /// Asserts that `today` has all fields of the output that is stored under this name, for each release that has it.
@@ -67,7 +68,7 @@ fn the_results_of_a_failed_run_keep_their_fields() {
 /// Verdicts need running nodes, so this replays the events of the run whose results the release has printed.
 #[test]
 fn the_results_of_a_run_with_a_cluster_keep_their_fields() {
-    for release in [FIFTH, SIXTH, SEVENTH] {
+    for release in [FIFTH, SIXTH, SEVENTH, EIGHTH] {
         let mut state = RunState::default();
         for line in release.read("runs/demo.jsonl.gz").lines() {
             let record: EventRecord = serde_json::from_str(line).expect("an event");
@@ -126,6 +127,7 @@ fn a_cluster_of_a_release_is_listed_with_the_same_fields() {
         (FIFTH, "demo"),
         (SIXTH, "demo"),
         (SEVENTH, "old-demo"),
+        (EIGHTH, "old-demo"),
     ] {
         let get_nodes = format!("get nodes --name {name}");
         let folder = Folder::new();

@@ -10,12 +10,13 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use super::support::{
-    FIFTH, FIRST, FOURTH, Folder, Release, SECOND, SEVENTH, SIXTH, THIRD, lost_fields, parse_json,
-    read_text,
+    EIGHTH, FIFTH, FIRST, FOURTH, Folder, Release, SECOND, SEVENTH, SIXTH, THIRD, lost_fields,
+    parse_json, read_text,
 };
 
-/// Runs in format 4: a join with a fault, etcd without Kubernetes, a failed join with the facts about its cause, two new clusters, and twice a missed expectation.
-const RUNS: [(Release, &str); 7] = [
+/// Runs in format 4: a join with a fault, etcd without Kubernetes, a failed join with the facts about its cause, two new clusters, three times a missed expectation,
+/// a `knownBad` without `error`, and a task that was skipped because the version was unknown.
+const RUNS: [(Release, &str); 10] = [
     (SECOND, "runs/etcd-killed.jsonl.gz"),
     (SECOND, "runs/etcd-grow.jsonl.gz"),
     (THIRD, "runs/list-answer-lost.jsonl.gz"),
@@ -23,7 +24,12 @@ const RUNS: [(Release, &str); 7] = [
     (FIFTH, "runs/demo.jsonl.gz"),
     (SIXTH, "runs/demo.jsonl.gz"),
     (SEVENTH, "runs/demo.jsonl.gz"),
+    (EIGHTH, "runs/demo.jsonl.gz"),
+    (EIGHTH, "runs/known-bad.jsonl.gz"),
+    (EIGHTH, "runs/skipped.jsonl.gz"),
 ];
+/// They have passed with a `knownBad` without `error`, and with a task that `when` has skipped.
+const LENIENT_RUNS: [&str; 2] = ["known-bad", "skipped"];
 const LEDGERS: [&str; 2] = [
     "docs/results/rounds/2026-12-21-parallel.jsonl",
     "docs/results/rounds/2026-12-25-late-machines.jsonl",
@@ -108,6 +114,9 @@ fn events_of_format_4_give_a_report_and_the_same_verdicts() {
         "exit code 0",
         "exit code 100",
         "exit code 100",
+        "exit code 100",
+        "KNOWN BUG",
+        "tasks 1 passed, 1 skipped",
     ]) {
         let folder = Folder::new();
         folder.write("run/events.jsonl", &release.read(run));
@@ -164,7 +173,8 @@ fn ledgers_lose_no_key() {
         .map(|name| folder.read(name))
         .into_iter()
         .chain([SECOND, THIRD].map(|release| release.read("qualify/rounds.jsonl.gz")))
-        .chain([FIFTH, SIXTH, SEVENTH].map(|release| release.read("rounds.jsonl")))
+        .chain([FIFTH, SIXTH, SEVENTH, EIGHTH].map(|release| release.read("rounds.jsonl")))
+        .chain(LENIENT_RUNS.map(|run| EIGHTH.read(&format!("runs/{run}-rounds.jsonl"))))
     {
         ledger
             .lines()
@@ -193,7 +203,7 @@ fn ledgers_are_counted_also_after_todays_program_has_appended_to_them() {
 
 #[test]
 fn a_failed_round_of_a_release_keeps_its_reason() {
-    for release in [SIXTH, SEVENTH] {
+    for release in [SIXTH, SEVENTH, EIGHTH] {
         let folder = Folder::new();
         folder.write("rounds.jsonl", &release.read("rounds.jsonl"));
 
@@ -201,6 +211,23 @@ fn a_failed_round_of_a_release_keeps_its_reason() {
 
         assert_eq!(output.stderr, "");
         assert!(output.stdout.contains("check / leader"), "{output:?}");
+    }
+}
+
+#[test]
+fn a_run_that_has_passed_by_the_rules_of_its_release_stays_passed() {
+    for run in LENIENT_RUNS {
+        let folder = Folder::new();
+        let read = |suffix: &str| EIGHTH.read(&format!("runs/{run}{suffix}"));
+        folder.write("run/events.jsonl", &read(".jsonl.gz"));
+        folder.write("rounds.jsonl", &read("-rounds.jsonl"));
+
+        let record = folder.joinder("report run", 0);
+        let rounds = folder.joinder("report --rounds rounds.jsonl", 0);
+
+        assert!(record.stderr.contains("exit code 0"), "{record:?}");
+        assert_eq!(rounds.stderr, "");
+        assert!(rounds.stdout.contains(run), "{rounds:?}");
     }
 }
 
@@ -308,6 +335,8 @@ fn a_saved_cluster_is_read_and_loses_no_key() {
         (SIXTH, "saved", 1),
         (SEVENTH, "saved", 1),
         (SEVENTH, "saved-format-2", 2),
+        (EIGHTH, "saved", 2),
+        (EIGHTH, "saved-format-2", 2),
     ] {
         let description = release.read(&format!("{name}/cluster.json"));
         assert_eq!(parse_json(&description)["format"], format);
@@ -338,6 +367,7 @@ fn a_file_of_explain_save_gives_the_same_result() {
         (FIFTH, "facts-with-etcd"),
         (SIXTH, "facts-with-etcd"),
         (SEVENTH, "facts-with-etcd"),
+        (EIGHTH, "facts-with-etcd"),
     ] {
         let folder = Folder::new();
         folder.write("facts.json", &release.read(&format!("explain/{name}.json")));

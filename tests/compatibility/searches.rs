@@ -3,7 +3,7 @@
 use std::fs;
 
 use super::mock_engine;
-use super::support::{FIFTH, FOURTH, Folder, SEVENTH, SIXTH, THIRD, parse_json};
+use super::support::{EIGHTH, FIFTH, FOURTH, Folder, SEVENTH, SIXTH, THIRD, parse_json};
 
 const SEARCH: &str = "_artifacts/explore-join-107e23a4";
 const FINDING: &str = "findings/join-cp2-memberpromote-after-memberadd-answer-lost.yaml";
@@ -60,7 +60,7 @@ fn a_search_that_has_begun_online_goes_on_online() {
 /// with a new key of `cluster` whose default is serialized.
 #[test]
 fn the_same_command_has_the_same_fingerprint() {
-    for release in [THIRD, FOURTH, FIFTH, SIXTH, SEVENTH] {
+    for release in [THIRD, FOURTH, FIFTH, SIXTH, SEVENTH, EIGHTH] {
         let folder = release.unpack();
         mock_engine::start(&folder, release);
 

@@ -17,7 +17,9 @@ pub(crate) const FOURTH: Release = Release("870258d0");
 pub(crate) const FIFTH: Release = Release("ec4a185b");
 pub(crate) const SIXTH: Release = Release("624590a8");
 pub(crate) const SEVENTH: Release = Release("0f45bb0f");
-pub(crate) const RELEASES: [Release; 7] = [FIRST, SECOND, THIRD, FOURTH, FIFTH, SIXTH, SEVENTH];
+pub(crate) const EIGHTH: Release = Release("d170a997");
+pub(crate) const RELEASES: [Release; 8] =
+    [FIRST, SECOND, THIRD, FOURTH, FIFTH, SIXTH, SEVENTH, EIGHTH];
 
 /// A released commit.
 #[derive(Clone, Copy, Debug)]

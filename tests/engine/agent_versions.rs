@@ -15,7 +15,13 @@ async fn only_clusters_of_this_version_and_of_supported_releases_are_attached() 
     rig.run_and_retain(&standard_plan("one", "serial")).await;
     let engine: Arc<dyn ContainerEngine> = Arc::new(rig.engine.clone());
 
-    for version in ["0.2.0", "0.4.0-dev", "0.5.0-dev", env!("CARGO_PKG_VERSION")] {
+    for version in [
+        "0.2.0",
+        "0.4.0-dev",
+        "0.5.0-dev",
+        "0.8.0",
+        env!("CARGO_PKG_VERSION"),
+    ] {
         rig.nodes.set_agent_version(version);
         let error = joinder_cluster::attach(&engine, "one", Duration::from_mins(1))
             .await

@@ -735,6 +735,7 @@ fn the_results_and_the_accepted_changes_of_a_release_still_count() {
         ("ec4a185b", "X-Remote-Grope"),
         ("624590a8", "kubeadm:cluster-admins"),
         ("0f45bb0f", "X-Remote-Grope"),
+        ("d170a997", "X-Remote-Grope"),
     ] {
         let releases = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/data/released");
         assert_stored_change_is_accepted(&releases.join(release).join("qualify"), change);
