@@ -201,11 +201,12 @@ struct HistoryRow<'a> {
 }
 
 /// The starts and ends of kubeadm, the changes of etcd's members, and the faults, the earliest first.
-fn list_history_rows(case: &Case) -> Vec<HistoryRow<'_>> {
+/// `hide` takes the user's private values out of a text, which it cannot recognise once that is escaped.
+fn list_history_rows(case: &Case, hide: impl Fn(&str) -> String) -> Vec<HistoryRow<'_>> {
     let mut rows = Vec::new();
     for command in &case.history.commands {
         let node = &command.node;
-        let markdown = code_cell(&shell::command_line(&command.argv));
+        let markdown = code_cell(&hide(&shell::command_line(&command.argv)));
         rows.push(HistoryRow {
             time: command.began,
             node,
@@ -231,7 +232,7 @@ fn list_history_rows(case: &Case) -> Vec<HistoryRow<'_>> {
         rows.extend(text.map(|text| HistoryRow {
             time: change.time,
             node: change.node.as_deref().unwrap_or_default(),
-            markdown: escape_markdown(&case.strip_cluster_name(&text)),
+            markdown: escape_markdown(&case.strip_cluster_name(&hide(&text))),
         }));
     }
 
@@ -342,13 +343,13 @@ impl Failure<'_> {
         );
 
         text.push_str("| time | node | |\n|---|---|---|\n");
-        for row in list_history_rows(self.case) {
+        for row in list_history_rows(self.case, |text| self.hide_private_values(text)) {
             let _ = writeln!(
                 text,
                 "| {} | {} | {} |",
                 human_duration(row.time.since(self.case.time_origin)),
                 self.quote(row.node),
-                self.hide_private_values(&row.markdown)
+                row.markdown
             );
         }
 

@@ -65,6 +65,10 @@ fn pin_cluster(workflow: &mut Value, plan: &CasePlan) {
     let has_image_template = plan.private.templates.contains_key("/cluster/image");
     if plan.has_image_flag || (cluster["image"].is_string() && !has_image_template) {
         cluster["image"] = json!(image.name);
+        // The flag has overridden that version, but the key `image` would not.
+        if let Some(Value::Object(etcd)) = cluster.get_mut("etcd").filter(|_| plan.has_image_flag) {
+            etcd.remove("version");
+        }
     } else if !has_image_template {
         if !image.kubernetes.is_empty() {
             cluster["kubernetes"] = json!(image.kubernetes);

@@ -498,8 +498,7 @@ fn a_case_that_is_named_after_another_version_than_its_image_has_is_refused() {
 fn an_image_replaces_no_version_that_was_asked_for() {
     const MINE: &str = r#"{"Id":"sha256:1","RepoTags":["mine:1"],"Config":{"Labels":{"io.joinder.kubernetes":"v1.37.0","io.joinder.etcd":"3.6.16"}}}"#;
     let engine = ScriptedEngine::new(&[("GET", "/images/mine/json", 200, MINE)]);
-    let workflow =
-        "{version: 2, cluster: {image: mine, kubernetes: v1.36}, tasks: [{name: init, init: {}}]}";
+    let workflow = "{version: 2, vars: {kubernetes: v1.36}, cluster: {image: mine, kubernetes: '{{ .vars.kubernetes }}'}, tasks: [{name: init, init: {}}]}";
     std::fs::write(engine.dir.path().join("w.yaml"), workflow).expect("written");
 
     for (arguments, message) in [
@@ -507,7 +506,7 @@ fn an_image_replaces_no_version_that_was_asked_for() {
             "etcd/publish-timeout --image mine --case etcd=3.7.3",
             "has etcd 3.6.16",
         ),
-        ("w.yaml", "has Kubernetes v1.37.0"),
+        ("w.yaml --kubernetes v1.35", "has Kubernetes v1.37.0"),
         (
             "lifecycle/upgrade --image mine",
             "would already start with v1.37.0",

@@ -47,6 +47,12 @@ async fn writes_that_were_not_read_before_a_lasting_outage_are_inconclusive() {
     let judgement = run.judgement("tested-as-asked");
     assert_eq!(judgement.verdict, Verdict::Inconclusive);
     assert_contains(&judgement.actual, "before task \"stop\"");
+
+    let advised_key = judgement.actual.split('`').nth(1).expect("a key");
+    let keys = format!("load: {{rate: 2}}, {advised_key},");
+    run_after_join(&Rig::new(), &keys, "", &[WAIT, LOSE_QUORUM])
+        .await
+        .assert_passed();
 }
 
 #[tokio::test(start_paused = true)]

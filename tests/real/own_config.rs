@@ -75,7 +75,7 @@ fn a_cluster_from_a_users_file_grows_and_has_none_of_its_addresses() {
 fn the_flag_of_a_worker_in_a_users_file_reaches_its_kubelet() {
     let _room = capacity::reserve(4);
     let artifacts = tempfile::tempdir().expect("a folder");
-    let config = "tests/data/configs/worker-with-unknown-flag.yaml";
+    let config = "tests/data/config-mistakes/worker-with-unknown-flag.yaml";
 
     let output = run_workflow(
         Path::new("join/untimed"),

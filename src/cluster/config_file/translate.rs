@@ -131,6 +131,16 @@ impl ConfigFile {
         topology: &Topology,
         report: &mut ConfigReport,
     ) {
+        let entries = self
+            .stated_cluster
+            .nodes
+            .iter()
+            .filter(|entry| !entry.mounts.is_empty());
+        let nodes = entries.flat_map(|entry| &entry.nodes.0);
+        for node in nodes.filter(|node| is_missing_node(topology, node)) {
+            report.add_unused_node(node);
+        }
+
         let mut node_settings = self.mounts_with_added_nodes(topology, report);
         node_settings.retain(|settings| selects_any_node(topology, &settings.nodes));
         self.copy_mounts_of_cluster_data(&mut node_settings, spec);

@@ -161,11 +161,7 @@ pub(super) async fn explore(args: &ExploreArgs) -> CommandResult {
 /// A search without some of the user's settings could only end inconclusive, and takes too long for that.
 fn refuse_missing_files(plan: &Plan) -> Result<(), SubstitutionError> {
     let files = plan.config.iter().flat_map(|report| &report.missing_files);
-    let substitutions: Vec<_> = files.cloned().map(Substitution::MissingFile).collect();
-    if substitutions.is_empty() {
-        return Ok(());
-    }
-    Err(SubstitutionError(substitutions))
+    SubstitutionError::check(files.cloned().map(Substitution::MissingFile).collect())
 }
 
 /// The text of `--dry-run`: the explored workflow, and what `--deep` and `--against` add to the search.

@@ -22,7 +22,7 @@ use crate::qualify::{
     RoundReceiver, RoundRunner, ScenarioId, Side, Test, TestList, VersionPair, has_tests_to_run,
     next_round,
 };
-use crate::runner::{ChildExecutor, Conclusion};
+use crate::runner::{ChildExecutor, Conclusion, SubstitutionError};
 use joinder_containers::engine::EngineInfo;
 use joinder_containers::image::ImageProvider;
 use joinder_model::workflow::DurationSpec;
@@ -39,6 +39,10 @@ pub(super) async fn qualify(args: &QualifyArgs) -> CommandResult {
     let placement = args.placement.resolve()?;
     args.check_images_are_pinned()?;
     args.check_input_files()?;
+    SubstitutionError::check(qualify::list_substitutions(
+        &args.cluster,
+        args.quick.quick,
+    )?)?;
     let exact_versions = choose_versions(args, &placement).await?;
     let versions = exact_versions
         .as_ref()

@@ -40,5 +40,6 @@ pub(crate) use round_runner::RoundRunner;
 pub(crate) use split::{expected_time, limit_timed_rounds, select_part};
 pub(crate) use test_definition::Test;
 pub(crate) use test_list::{
-    TestList, VersionPair, largest_cluster, load_quick_tests, load_tests, shows_full_qualification,
+    TestList, VersionPair, largest_cluster, list_substitutions, load_quick_tests, load_tests,
+    shows_full_qualification,
 };

@@ -95,7 +95,7 @@ impl Test {
             cluster.upgrade_image = None;
         }
         cluster.fast_upgrades = self.shortens_upgrades;
-        // One test joins all nodes of the file.
+        // One test joins all nodes of the file, or the user has accepted that none does.
         cluster.ignore_extra_nodes = cluster.config.is_some();
 
         RunSpec {

@@ -15,6 +15,7 @@ use crate::runner::{
 use crate::split::Durations;
 use joinder_cluster::Topology;
 use joinder_cluster::node::Role;
+use joinder_model::event::{Product, Substitution};
 use joinder_model::ledger::file::LedgerEntry;
 use joinder_tasks::plan::{Plan, Step, VERSION_VAR};
 
@@ -189,6 +190,38 @@ fn exclude_for_binaries(test: &Test, cluster: &ClusterOptions) -> Option<Exclusi
     let upgrades = test.has_upgrade_step || test.upgrades_old_to_new;
     let has_binary = cluster.kubelet.is_some() || cluster.etcd.is_some();
     (upgrades && has_binary).then_some(Exclusion::UpgradeReplacesBinary)
+}
+
+/// What no test of a qualification would have of the file of `--config`.
+pub(crate) fn list_substitutions(
+    cluster: &ClusterOptions,
+    is_quick: bool,
+) -> Result<Vec<Substitution>, LoadError> {
+    if cluster.config.is_none() {
+        return Ok(Vec::new());
+    }
+    let largest_test = if is_quick { QUICK_TEST } else { ALL_NODES_TEST };
+    let files = load_workflows(&[largest_test.into()], &cluster.plan_options(&[])?)?;
+
+    let mut substitutions = Vec::new();
+    for plan in files.iter().flat_map(|file| &file.contents.plans) {
+        // The tests have other versions of Kubernetes than the file.
+        let unused_nodes = plan
+            .substitutions
+            .iter()
+            .filter(|it| matches!(it, Substitution::UnusedNode { .. }));
+        substitutions.extend(unused_nodes.cloned());
+
+        if let (Some(config), Some(version)) = (&plan.config, &plan.cluster.etcd.version)
+            && config.chosen_versions.contains(&Product::Etcd)
+        {
+            substitutions.push(Substitution::EtcdOfRelease {
+                file: config.file.display().to_string(),
+                version: version.clone(),
+            });
+        }
+    }
+    Ok(substitutions)
 }
 
 pub(crate) fn load_quick_tests(

@@ -104,7 +104,7 @@ async fn run_and_clean_up(sequence: TaskSequence<'_>, context: &mut CaseContext)
     }
 }
 
-/// `--image` takes precedence over the versions in a workflow.
+/// A named image takes precedence over the versions in a workflow.
 fn warn_if_image_has_other_version(plan: &Plan, context: &CaseContext) {
     let Some(image) = &context.images.used else {
         return;

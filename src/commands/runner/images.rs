@@ -277,12 +277,9 @@ async fn find_cluster_image(
         && !uses_installer_alias(plan, options, provider).await?
     {
         let image = provider.named_image(name).await?;
-        // A file of kind can name both. Its nodes would pull that etcd, which offline ones cannot.
-        let mut chosen_by_file = plan
-            .config
-            .iter()
-            .flat_map(|config| &config.chosen_versions);
-        return match etcd.filter(|_| chosen_by_file.any(|product| *product == Product::Etcd)) {
+        // A workflow or a file of kind can name both. Nodes would pull that etcd, which offline ones cannot.
+        let is_own_choice = options.image.is_none() && !plan.topology.is_etcd_only();
+        return match etcd.filter(|_| is_own_choice) {
             Some(etcd) => {
                 provider
                     .replace_etcd_if_needed(image, &Version::parse_etcd(etcd)?)

@@ -11,6 +11,16 @@ use joinder_tasks::step::{kubernetes_minor, version_begins_with};
 #[error("{}", .0.iter().map(|it| format!("{it}\nhint: {}", it.remedy())).collect::<Vec<_>>().join("\nerror: "))]
 pub(crate) struct SubstitutionError(pub(crate) Vec<Substitution>);
 
+impl SubstitutionError {
+    /// Fails unless there are no `substitutions`.
+    pub(crate) fn check(substitutions: Vec<Substitution>) -> Result<(), Self> {
+        if substitutions.is_empty() {
+            return Ok(());
+        }
+        Err(Self(substitutions))
+    }
+}
+
 impl From<Substitution> for SubstitutionError {
     fn from(substitution: Substitution) -> Self {
         Self(vec![substitution])
@@ -33,11 +43,7 @@ pub(crate) fn refuse_substitutions(
     if let Some(image) = image {
         substitutions.extend(find_versions_of_image(plan, options, image));
     }
-
-    if substitutions.is_empty() {
-        return Ok(());
-    }
-    Err(SubstitutionError(substitutions))
+    SubstitutionError::check(substitutions)
 }
 
 /// Whether the user's kubeadm stays depends on its version, which only the step can find out.
@@ -93,7 +99,7 @@ fn is_same_version(first: &str, second: &str) -> bool {
     version_begins_with(first, second) || version_begins_with(second, first)
 }
 
-/// `--image` takes precedence over a workflow's versions, but not over one in the name of the case.
+/// An image takes precedence over a workflow's versions, but not over a flag's, or over one in the name of the case.
 fn find_versions_of_image(
     plan: &Plan,
     options: &ClusterOptions,
@@ -103,8 +109,15 @@ fn find_versions_of_image(
     for (product, named, actual) in list_differing_versions(plan, image) {
         let mut matrix = plan.matrix_values.iter();
         let is_in_name = matrix.any(|(_axis, value)| version_begins_with(value, named));
+        let flag = match product {
+            Product::Kubernetes => options
+                .kubernetes
+                .as_ref()
+                .filter(|_| options.image.is_none()),
+            Product::Etcd => options.etcd_version.as_ref(),
+        };
 
-        if options.image.is_none() || is_in_name {
+        if is_in_name || flag.is_some() {
             substitutions.push(Substitution::VersionOfImage {
                 image: image.name.clone(),
                 product,

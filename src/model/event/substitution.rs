@@ -57,6 +57,10 @@ pub enum Substitution {
         named: String,
         actual: String,
     },
+    #[error(
+        "{file} names etcd {version}, but a qualification tests each release with its own etcd"
+    )]
+    EtcdOfRelease { file: String, version: String },
     #[error("cannot find out the newest patch release of {minor}: {reason}")]
     UnknownNewestPatch {
         minor: String,
@@ -111,6 +115,9 @@ impl Substitution {
             Self::VersionOfImage { actual, .. } => format!(
                 "name another image, or ask for {actual} in the workflow, or with --var if it has a variable"
             ),
+            Self::EtcdOfRelease { .. } => String::from(
+                "remove `imageTag` from the file, or name images with that etcd: --image and --against-image",
+            ),
             Self::UnknownNewestPatch {
                 minor, available, ..
             } => format!(
@@ -130,7 +137,7 @@ impl Substitution {
                  `joinder build node-image-variant` puts your binary into one",
             ),
             Self::UnreadWrites { .. } => String::from(
-                "let an earlier task wait until etcd responds, or add `invariants: {off: [writes-kept]}`",
+                "let an earlier task wait until etcd responds, or add `invariants: {off: [damage-lost-writes]}`",
             ),
         }
     }

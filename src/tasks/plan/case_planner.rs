@@ -152,21 +152,13 @@ pub(super) fn plan_case(
     write_task_names(&mut standalone, &workflow.tasks);
     upgrades::extend_default_timeouts(&mut workflow.tasks, &standalone, &topology);
     if !inputs.cluster.options.is_recorded {
-        substitutions::check_cluster_is_created(
-            &workflow.cluster,
-            &workflow.tasks,
-            root,
-            &mut findings,
-        );
+        let (spec, tasks) = (&workflow.cluster, &workflow.tasks);
+        substitutions::check_cluster_is_created(spec, tasks, root, &mut findings);
         check_tasks_and_selectors(&workflow, &topology, watch.as_ref(), &mut findings);
-        let chosen_etcd = inputs
-            .cluster
-            .options
-            .cluster
-            .external_etcd
-            .or(workflow.cluster.etcd.external);
+        let flags = &inputs.cluster.options.cluster;
+        let chosen_etcd = flags.external_etcd.or(spec.etcd.external);
         if chosen_etcd.is_none() && watch.is_none() {
-            external_etcd::check_expected_voters(&workflow.tasks, &topology, &mut findings);
+            external_etcd::check_expected_voters(tasks, &topology, &mut findings);
         }
     }
     warn_of_other_version_in_image(&workflow.cluster, &topology.spec, &mut findings);

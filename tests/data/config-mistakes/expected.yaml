@@ -297,6 +297,18 @@
 
 - files: [worker-and-etcd-tag.yaml]
   command: qualify v1.37.3 --against v1.36.3 --dry-run --config
+  answer: Refused, because each test would have the etcd of its release.
+  has: '(?s)names etcd 3\.5\.16.*--against-image'
+  exitCode: 2
+
+- files: [kind-third-worker-with-mount.yaml]
+  command: qualify v1.37.3 --against v1.36.3 --quick --dry-run --config
+  answer: Refused, because the only test lacks that worker.
+  has: '(?s)settings for worker3.*--ignore-extra-nodes'
+  exitCode: 2
+
+- files: [kind-third-worker-with-mount.yaml]
+  command: qualify v1.37.3 --against v1.36.3 --dry-run --config
   answer: One test of a qualification joins all nodes of the file.
   has: 'join/untimed'
   exitCode: 0

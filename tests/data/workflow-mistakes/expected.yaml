@@ -252,3 +252,15 @@
   has: 'control-plane-2'
   lacks: 'warning|error:'
   exitCode: 0
+
+- files: [explore/upgrade]
+  command: run --dry-run --var from=v1.37
+  answer: Refused, because the variable has changed only the version before the upgrade.
+  has: 'would already start with v1.37'
+  exitCode: 2
+
+- files: [upgrade, v1.36.3]
+  command: explore --dry-run --var from=v1.36.3
+  answer: The user has asked for both versions.
+  has: 'injects faults'
+  exitCode: 0
