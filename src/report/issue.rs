@@ -490,7 +490,7 @@ fn link_to_joinder() -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use joinder_model::event::Outcome;
+    use joinder_model::event::{FaultStatus, OldFaultIntent, Outcome};
     use joinder_model::record::fixture::{compressed_run_folder, record_text, run_folder};
     use joinder_model::state::fixture::RunFixture;
 
@@ -527,6 +527,40 @@ mod tests {
         let markdown = issue_of(&run.finish(100).entries).expect("made").markdown;
 
         assert!(markdown.contains("; then v1.37.3. Each node"), "{markdown}");
+    }
+
+    #[test]
+    fn a_private_value_is_hidden_even_if_markdown_would_escape_it() {
+        const VALUE: &str = "my_private_name";
+        let mut run = RunFixture::after_init(0);
+        let began = run.now();
+        run.publish(Event::FaultChanged {
+            task_index: 1,
+            id: "fault".to_owned(),
+            node: String::new(),
+            description: format!("write {VALUE}"),
+            status: FaultStatus::Triggered {
+                trigger: String::new(),
+                began,
+                old_intent: OldFaultIntent::default(),
+                in_management_cluster: false,
+                is_momentary: false,
+            },
+        });
+        run.finish_case(1, Some("join"));
+        let mut events = run.finish(100).entries;
+        for entry in &mut events {
+            if let Event::CaseStarted { plan, .. } = &mut entry.event {
+                plan.private.env.insert("NAME".to_owned(), VALUE.to_owned());
+            }
+        }
+
+        let markdown = issue_of(&events).expect("made").markdown;
+
+        assert!(
+            markdown.contains("fault: write") && !markdown.contains("private"),
+            "{markdown}"
+        );
     }
 
     #[test]

@@ -186,6 +186,8 @@ fn an_option_that_cannot_have_its_effect_says_so() {
     let dir = project_with_script("true");
     let workflow = "{version: 2, tasks: [{name: a, cmd: 'true'}]}";
     fs::write(dir.path().join("no-nodes.yaml"), workflow).unwrap();
+    let workflow = "{version: 2, vars: {kubernetes: v1.36}, tasks: [{name: a, cmd: echo, args: ['{{ .vars.kubernetes }}']}]}";
+    fs::write(dir.path().join("reads-version.yaml"), workflow).unwrap();
     for (arguments, code, message) in [
         (
             "join/serial --volume data:relative",
@@ -218,6 +220,14 @@ fn an_option_that_cannot_have_its_effect_says_so() {
             "no selected case would use --image",
         ),
         ("no-nodes.yaml --etcd /bin/true", 2, "it creates no nodes"),
+        ("no-nodes.yaml --kubernetes v1.35", 2, "it creates no nodes"),
+        (
+            "no-nodes.yaml --etcd-version 3.5.21",
+            2,
+            "it creates no nodes",
+        ),
+        ("no-nodes.yaml --ip-family ipv6", 2, "it creates no nodes"),
+        ("reads-version.yaml --kubernetes v1.35", 0, ""),
         (
             "a.yaml join/serial --kubeadm /bin/true",
             0,

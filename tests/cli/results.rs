@@ -32,33 +32,33 @@ pub(crate) fn joinder_in(dir: impl AsRef<Path>, command_line: &str) -> Output {
 
 #[test]
 fn a_merge_names_the_cases_that_an_interrupted_run_has_not_reached() {
-    let dir = project_with_script("true");
-    let interrupts_once = "test -e again || { touch again; kill $PPID; sleep 20; }";
-    let workflow = json!({"version": 1, "tasks": [{"cmd": "sh", "args": ["-c", interrupts_once]}]});
-    fs::write(dir.path().join("stops.yaml"), workflow.to_string()).unwrap();
-    assert_exit_code(
-        &joinder_in(&dir, "run a.yaml stops.yaml b.yaml --ledger x"),
-        143,
-    );
+    for files in ["a.yaml stops.yaml b.yaml", "stops.yaml b.yaml"] {
+        let dir = project_with_script("true");
+        let interrupts_once = "test -e again || { touch again; kill $PPID; sleep 20; }";
+        let workflow =
+            json!({"version": 1, "tasks": [{"cmd": "sh", "args": ["-c", interrupts_once]}]});
+        fs::write(dir.path().join("stops.yaml"), workflow.to_string()).unwrap();
+        assert_exit_code(&joinder_in(&dir, &format!("run {files} --ledger x")), 143);
 
-    for (later_run, unreached) in [
-        ("run b.yaml --offline", &["stops", "b"][..]),
-        ("run stops.yaml", &["b"]),
-        ("run b.yaml", &[]),
-    ] {
-        assert_exit_code(&joinder_in(&dir, &format!("{later_run} --ledger x")), 0);
+        for (later_run, unreached) in [
+            ("run b.yaml --offline", &["stops", "b"][..]),
+            ("run stops.yaml", &["b"]),
+            ("run b.yaml", &[]),
+        ] {
+            assert_exit_code(&joinder_in(&dir, &format!("{later_run} --ledger x")), 0);
 
-        let merge = joinder_in(&dir, "report --rounds x");
+            let merge = joinder_in(&dir, "report --rounds x");
 
-        assert_exit_code(&merge, if unreached.is_empty() { 0 } else { 102 });
-        let table = stdout_of(&merge);
-        assert_eq!(
-            table.matches("has no round").count(),
-            unreached.len(),
-            "{table}"
-        );
-        for name in unreached {
-            assert_contains(&table, &format!("{name} has no round"));
+            assert_exit_code(&merge, if unreached.is_empty() { 0 } else { 102 });
+            let table = stdout_of(&merge);
+            assert_eq!(
+                table.matches("has no round").count(),
+                unreached.len(),
+                "{table}"
+            );
+            for name in unreached {
+                assert_contains(&table, &format!("{name} has no round"));
+            }
         }
     }
 }

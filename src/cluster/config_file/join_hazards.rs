@@ -6,7 +6,7 @@ use serde_json::Value;
 use super::change_report::ConfigReport;
 use super::document::{
     API_SERVER_FLAGS, CONTROLLER_MANAGER_FLAGS, DISCOVERY_SERVER, Document, ENDPOINT, ETCD_FLAGS,
-    KUBELET_CONFIGURATION, SCHEDULER_FLAGS,
+    ETCD_IMAGE_TAG, KUBELET_CONFIGURATION, SCHEDULER_FLAGS,
 };
 use super::hidden_mistakes::is_endpoint;
 use super::read::{ConfigFile, Format};
@@ -17,6 +17,7 @@ use crate::kubeadm::flags_of_one_node::{has_address_of_one_node, list_flags_of_o
 use crate::kubeadm::overrides::{CLUSTER_CONFIGURATION, JOIN_CONFIGURATION, flag_value};
 use crate::kubeadm::version_rules::VersionRules;
 use joinder_diagnosis::{Fact, FactKind};
+use joinder_model::event::Product;
 use joinder_model::workflow::Endpoint;
 
 /// What a flag of a Go program takes for false.
@@ -36,10 +37,19 @@ impl ConfigFile {
         test_endpoint: Endpoint,
         report: &mut ConfigReport,
     ) {
-        let test_file = Self {
+        let mut test_file = Self {
             documents: translated.to_vec(),
             ..self.clone()
         };
+        // The test cluster gets that etcd by its image, and not by its documents.
+        if report.chosen_versions.contains(&Product::Etcd) {
+            let tag = self.text(CLUSTER_CONFIGURATION, ETCD_IMAGE_TAG);
+            for document in &mut test_file.documents {
+                if let Some(Value::Object(etcd)) = document.value.pointer_mut("/etcd/local") {
+                    etcd.insert("imageTag".to_owned(), tag.into());
+                }
+            }
+        }
         let mut remaining = test_file.hazards_with_version(test_version);
         if test_endpoint != Endpoint::None {
             remaining.retain(|hazard| hazard.kind != FactKind::NoEndpoint);
@@ -160,7 +170,7 @@ fn several_learners_hazard(cluster: &Document) -> Option<Fact> {
 
 fn too_old_etcd(cluster: &Document, version: &Version) -> Option<Fact> {
     let rules = VersionRules::for_version(&version.to_string()).ok()?;
-    let tag = cluster.text("/etcd/local/imageTag")?;
+    let tag = cluster.text(ETCD_IMAGE_TAG)?;
 
     let error = rules
         .check_can_start_etcd(tag.trim_start_matches('v'))

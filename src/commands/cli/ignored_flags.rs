@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use super::args::RunArgs;
 use super::{UsageError, stderr};
 use crate::runner::{ClusterOptions, is_kinder_workflow};
-use joinder_tasks::plan::{Plan, Step};
+use joinder_tasks::plan::{ETCD_VERSION_VAR, Plan, Step, VERSION_VAR};
 use joinder_tasks::step::ImageNeed;
 
 /// A run without these only takes longer.
@@ -29,8 +29,17 @@ impl UsedOptions {
             options.etcd_version = None;
             "it is in kinder's language, and only runs commands"
         } else if !plan.creates_nodes() {
-            // The other options may still reach its commands, through templates.
             remove_options_for_nodes(&mut options);
+            options.ip_family = None;
+            options.etcd_on = None;
+            options.endpoint = None;
+            options.volume.clear();
+            // A version may still reach its commands, through a variable.
+            let has_variable = |name| plan.overridden_vars.contains(name);
+            options.kubernetes.take_if(|_| !has_variable(VERSION_VAR));
+            options
+                .etcd_version
+                .take_if(|_| !has_variable(ETCD_VERSION_VAR));
             "it creates no nodes"
         } else if plan.topology.is_etcd_only() {
             remove_options_for_kubernetes(&mut options);

@@ -25,7 +25,7 @@ use crate::step::kubernetes_minor;
 use joinder_cluster::Topology;
 use joinder_cluster::kubeadm::version_rules::VersionError;
 use joinder_containers::image::version::VersionRequest;
-use joinder_model::event::{ClusterWatch, JobKind, PrivateValues};
+use joinder_model::event::{ClusterWatch, JobKind};
 use joinder_model::workflow::expand::ClusterValues;
 use joinder_model::workflow::file::{Problem, Sources, YamlNode, decode};
 use joinder_model::workflow::{ClusterSpec, Findings, KeyPath, Load, OrderedMap, Scalar};
@@ -178,7 +178,6 @@ pub(super) fn plan_case(
 
     let mut plan = Plan {
         chosen_addresses,
-        private: PrivateValues::default(),
         task_lines: find_task_lines(&workflow.tasks, &KeyPath::default(), &findings),
         workflow: standalone,
         language: Language::V2,
@@ -197,7 +196,7 @@ pub(super) fn plan_case(
         line_warnings,
         config,
         substitutions,
-        written_upgrade: None,
+        ..Plan::default()
     };
     if plan.creates_nodes() {
         // This default is left out of `plan.workflow`, by which a stored search is found.

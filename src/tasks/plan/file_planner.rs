@@ -405,6 +405,7 @@ impl MatrixPlanner<'_> {
                 &mut case_problems,
             );
             progress.planned.add_case(result.map(|plan| Plan {
+                overridden_vars: self.var_overrides.keys().cloned().collect(),
                 written_upgrade: self.find_written_upgrade(&plan, combination),
                 ..plan
             }));

@@ -40,7 +40,9 @@ pub use file_planner::plan_text;
 pub(crate) use file_planner::{OtherLanguage, plan_file};
 pub use intents::PlannedIntent;
 pub use options::PlanOptions;
-pub use options::{ArtifactsLocation, ClusterFlags, OFFLINE_VARIABLE, VERSION_VAR, WatchFlags};
+pub use options::{
+    ArtifactsLocation, ClusterFlags, ETCD_VERSION_VAR, OFFLINE_VARIABLE, VERSION_VAR, WatchFlags,
+};
 pub use task::{Group, Step, Task};
 pub use types::Plan;
 pub use types::{Language, UnsupportedPlan};

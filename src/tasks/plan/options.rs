@@ -14,7 +14,7 @@ use joinder_system::env;
 pub const OFFLINE_VARIABLE: &str = "JOINDER_OFFLINE";
 /// The variable by which a workflow takes its version of Kubernetes.
 pub const VERSION_VAR: &str = "kubernetes";
-pub(super) const ETCD_VERSION_VAR: &str = "etcd";
+pub const ETCD_VERSION_VAR: &str = "etcd";
 
 /// What is given in addition to the file.
 #[derive(Clone, Debug, Default)]

@@ -1,6 +1,6 @@
 //! A plan: one case, ready to run.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
 use super::{Step, Task, VersionChange};
@@ -101,6 +101,8 @@ pub struct Plan {
     pub config: Option<ConfigReport>,
     /// What the case would leave untested of that file.
     pub substitutions: Vec<Substitution>,
+    /// The variables of its file that flags have set.
+    pub overridden_vars: BTreeSet<String>,
     /// The versions of its first upgrade, as they are without flags. `None` if `--var` has named the new one.
     pub written_upgrade: Option<VersionChange>,
 }

@@ -354,3 +354,9 @@
   answer: The failure can be reproduced.
   has: 'warning: kubeadm ignores this key'
   exitCode: 0
+
+- files: [old-etcd-tag.yaml]
+  answer: The test cluster has that etcd, so it is not said to be free of the mistake.
+  has: 'warning: .*3\.5'
+  lacks: 'does not show this'
+  exitCode: 0

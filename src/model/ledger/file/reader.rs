@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 
 use serde::Deserialize;
 
+use super::planned_cases::StoppedRun;
 use super::round::{LEDGER_FORMAT, RowKey};
 use super::{LedgerEntry, Reason};
 use crate::ledger::skipped_lines::{SkipReason, SkippedLines};
@@ -27,6 +28,7 @@ pub struct LedgerContents {
     pub warnings: Vec<String>,
     /// Something could not be read, and may have been a failure.
     pub is_incomplete: bool,
+    pub(super) stopped_runs: Vec<StoppedRun>,
 }
 
 /// Reads the rounds of all ledger files, with secrets masked. Invalid lines and copies of other lines are skipped with
@@ -101,8 +103,11 @@ impl LedgerReader {
             scan.line_number += 1;
             // A line normally is one round, but in a damaged file it can hold several.
             for part in split_at_rounds(&line.bytes) {
-                let parsed = parse_entry(part, line.is_complete);
-                self.add_or_skip(parsed, &mut scan);
+                if let Ok(run) = serde_json::from_slice(part) {
+                    self.contents.stopped_runs.push(run);
+                } else {
+                    self.add_or_skip(parse_entry(part, line.is_complete), &mut scan);
+                }
             }
         }
 

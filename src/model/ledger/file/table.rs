@@ -50,7 +50,10 @@ pub fn merge_ledgers(paths: &[PathBuf]) -> io::Result<LedgerSummary> {
 
     let mut gaps = describe_missing_parts(&contents.entries);
     gaps.extend(describe_interrupted_runs(&contents.entries));
-    gaps.extend(describe_unreached_cases(&contents.entries));
+    gaps.extend(describe_unreached_cases(
+        &contents.entries,
+        &contents.stopped_runs,
+    ));
     if !gaps.is_empty() {
         table = format!("**Incomplete:** {}.\n\n{table}", gaps.join("; "));
     }

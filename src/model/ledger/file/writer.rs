@@ -96,7 +96,7 @@ impl LedgerWriter {
         artifacts_error: Option<&str>,
     ) -> io::Result<()> {
         let Some(mut round) = LedgerEntry::from_case(run, case) else {
-            return Ok(());
+            return self.append_stopped_run();
         };
         round.account = account.map(Box::new);
         match &self.schedule {
@@ -115,6 +115,15 @@ impl LedgerWriter {
             round.note_incomplete_artifacts(case, error);
         }
         self.log.append(&serde_json::to_string(&round)?)
+    }
+
+    fn append_stopped_run(&mut self) -> io::Result<()> {
+        if let LedgerSchedule::Whole { cases, .. } = &self.schedule
+            && let Some(run) = cases.describe_stopped_run()
+        {
+            self.log.append(&serde_json::to_string(&run)?)?;
+        }
+        Ok(())
     }
 }
 
