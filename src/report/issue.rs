@@ -551,6 +551,8 @@ mod tests {
         let mut events = run.finish(100).entries;
         for entry in &mut events {
             if let Event::CaseStarted { plan, .. } = &mut entry.event {
+                let template = ("/summary".to_owned(), "{{ .env.NAME }}".to_owned());
+                plan.private.templates.extend([template]);
                 plan.private.env.insert("NAME".to_owned(), VALUE.to_owned());
             }
         }

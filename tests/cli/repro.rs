@@ -143,6 +143,7 @@ const PRIVATE_WORKFLOW: &str = r#"version: 2
 vars: {url: "{{ .env.HOOK }}/send", channel: builds}
 env: {OWN: "{{ .env.SHORT }}", PATH: "{{ .env.PATH }}:/opt/tools", PLAIN: plain, API: 192.0.2.41}
 cluster:
+  image: mine
   kubeadm: |
     kind: ClusterConfiguration
     apiServer: {certSANs: [api.payments.corp.example, 192.0.2.41, vault-7, localhost]}
@@ -158,6 +159,7 @@ tasks:
   - "{{ .env.API_TOKEN }}"
   - "{{ .env.OWN }}"
   - "{{ .cluster.cp1.address }}"
+- {name: never reached, create: {}}
 "#;
 
 fn run_with_env(machine: &Machine, file: &str, env: &[(&str, &str)]) -> Output {
