@@ -207,7 +207,7 @@ pub(crate) fn list_substitutions(
     for plan in files.iter().flat_map(|file| &file.contents.plans) {
         // The tests have other versions of Kubernetes than the file.
         let unused_nodes = plan
-            .substitutions
+            .config_substitutions()
             .iter()
             .filter(|it| matches!(it, Substitution::UnusedNode { .. }));
         substitutions.extend(unused_nodes.cloned());

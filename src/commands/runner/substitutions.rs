@@ -37,7 +37,7 @@ pub(crate) fn refuse_substitutions(
         return Ok(());
     }
 
-    let mut substitutions = plan.substitutions.clone();
+    let mut substitutions = plan.config_substitutions().to_vec();
     substitutions.extend(find_replaced_binaries(plan, options));
     substitutions.extend(find_lost_upgrade(plan, options, image));
     if let Some(image) = image {

@@ -166,9 +166,9 @@ pub(super) fn plan_case(
     cluster_checks::warn_of_missing_mount_sources(&mut topology);
     cluster_checks::warn_of_shared_hostnames(&mut topology);
 
-    let (line_warnings, substitutions) = match &config {
-        Some(report) => (report.warnings.clone(), report.substitutions.clone()),
-        None => (Vec::new(), Vec::new()),
+    let line_warnings = match &config {
+        Some(report) => report.warnings.clone(),
+        None => Vec::new(),
     };
 
     let chosen_addresses = match workflow.cluster.subnet {
@@ -195,7 +195,6 @@ pub(super) fn plan_case(
         tasks: workflow.tasks,
         line_warnings,
         config,
-        substitutions,
         ..Plan::default()
     };
     if plan.creates_nodes() {

@@ -1,10 +1,12 @@
 //! Makes one plan for each case of a file.
 
+mod written_upgrade;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use super::Step;
-use super::case_planner::{CaseInputs, NoPlan, Workflow, name_case, plan_case};
+use super::case_planner::{CaseInputs, NoPlan, name_case, plan_case};
 use super::cluster_planner::ClusterInputs;
 use super::cluster_values::find_cluster_values;
 use super::options::ETCD_VERSION_VAR;
@@ -12,8 +14,6 @@ use super::options::{PlanOptions, VERSION_VAR};
 use super::private_values::find_private_values;
 use super::types::Plan;
 use super::unused_values::VariableUse;
-use super::upgrades::{self, VersionChange};
-use crate::step::version_begins_with;
 use joinder_cluster::config_file::{Format, VersionSource};
 use joinder_model::workflow::expand::{
     self, CaseFilter, Combination, Definitions, FlattenedFile, RawText, ResolveOptions,
@@ -449,48 +449,6 @@ impl MatrixPlanner<'_> {
             self.sources,
             problems,
         )
-    }
-
-    /// The upgrade that the author of the case has meant. `None` if the user has named its new version.
-    fn find_written_upgrade(
-        &self,
-        plan: &Plan,
-        combination: &Combination,
-    ) -> Option<VersionChange> {
-        let target = upgrades::find_first_target(&plan.tasks)?;
-        let names_target = |value: &RawText| version_begins_with(target, &value.text);
-
-        // `--kubernetes` alone names no new version, even if the step reads its variable.
-        let mut overrides = self.var_overrides.iter();
-        if overrides.any(|(name, value)| name != VERSION_VAR && names_target(value)) {
-            let mut altered = self.var_overrides.clone();
-            for value in altered.values_mut().filter(|value| names_target(value)) {
-                "v1.0".clone_into(&mut value.text);
-            }
-            let is_read_by_step = self.evaluate_upgrade(plan, combination, &altered)?.to != target;
-            if is_read_by_step {
-                return None;
-            }
-        }
-        self.evaluate_upgrade(plan, combination, &BTreeMap::new())
-    }
-
-    /// The first upgrade of a case, as it would be without flags, and with these `overrides` of its vars.
-    fn evaluate_upgrade(
-        &self,
-        plan: &Plan,
-        combination: &Combination,
-        overrides: &BTreeMap<String, RawText>,
-    ) -> Option<VersionChange> {
-        // Only the versions are needed, so an error elsewhere does not matter.
-        let ignored = &mut Vec::new();
-        let values = self.evaluate_vars(&self.vars_of_case(combination, overrides), ignored);
-        let mut root =
-            self.render_case(&values, &self.cluster_inputs(&plan.matrix_values), ignored);
-        self.options.labels.replace_in(&mut root, ignored);
-
-        let workflow: Workflow = file::decode(&root, ignored).value?;
-        VersionChange::of_first_upgrade(&workflow.cluster, &workflow.tasks)
     }
 
     /// Whether `--case` selects the case with these values. Without that flag, all cases are selected.

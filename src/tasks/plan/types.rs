@@ -99,8 +99,6 @@ pub struct Plan {
     pub line_warnings: Vec<String>,
     /// How a user's configuration file was adapted, if the cluster has one.
     pub config: Option<ConfigReport>,
-    /// What the case would leave untested of that file.
-    pub substitutions: Vec<Substitution>,
     /// The variables of its file that flags have set.
     pub overridden_vars: BTreeSet<String>,
     /// The versions of its first upgrade, as they are without flags. `None` if `--var` has named the new one.
@@ -108,6 +106,13 @@ pub struct Plan {
 }
 
 impl Plan {
+    /// What the case would leave untested of the user's configuration file.
+    pub fn config_substitutions(&self) -> &[Substitution] {
+        self.config
+            .as_ref()
+            .map_or(&[], |report| &report.substitutions)
+    }
+
     /// All warnings: those about single lines, then those about the whole case.
     pub fn warnings(&self) -> impl Iterator<Item = &String> {
         self.line_warnings.iter().chain(&self.topology.warnings)
