@@ -43,30 +43,52 @@ impl PrivateValues {
 
     /// Replaces the values in a text for people, such as a command's output.
     pub fn hide_in(&self, text: &str) -> String {
-        let mut replacements = BTreeMap::new();
-        for (name, value) in &self.env {
-            // A command is shown only up to its first line break.
-            for line in value
-                .lines()
-                .filter(|line| line.len() >= MIN_HIDDEN_LENGTH && *line != MASK)
-            {
-                replacements.insert(line, format!("{{{{ .env.{name} }}}}"));
-            }
-        }
-        let mut patterns: Vec<String> = replacements.keys().map(|it| regex::escape(it)).collect();
+        // A command is shown only up to its first line break.
+        let mut values: Vec<(&str, &String)> = (self.env.iter())
+            .flat_map(|(name, value)| value.lines().map(move |line| (line, name)))
+            .filter(|(line, _name)| line.len() >= MIN_HIDDEN_LENGTH && *line != MASK)
+            .collect();
+        // One value may contain another.
+        values.sort_by_key(|(line, _name)| Reverse(line.len()));
 
-        for (host, replacement) in &self.hosts {
-            replacements.insert(host, replacement.clone());
-            patterns.push(format!(r"\b{}\b", regex::escape(host)));
+        let mut text = text.to_owned();
+        for (line, name) in values {
+            text = text.replace(line, &format!("{{{{ .env.{name} }}}}"));
         }
+        self.replace_hosts_in(text)
+    }
 
-        // One value may begin with another.
+    /// In one pass, because the replacement of one host may be another.
+    fn replace_hosts_in(&self, text: String) -> String {
+        if self.hosts.is_empty() {
+            return text;
+        }
+        let mut patterns: Vec<String> = self
+            .hosts
+            .keys()
+            .map(|host| format!(r"\b{}\b", regex::escape(host)))
+            .collect();
         patterns.sort_by_key(|pattern| Reverse(pattern.len()));
-        match Regex::new(&patterns.join("|")) {
-            Ok(pattern) if !patterns.is_empty() => pattern
-                .replace_all(text, |found: &Captures<'_>| replacements[&found[0]].clone())
-                .into_owned(),
-            _ => text.to_owned(),
-        }
+
+        Regex::new(&patterns.join("|")).map_or(MASK.to_owned(), |pattern| {
+            let replace = |found: &Captures<'_>| self.hosts[&found[0]].clone();
+            pattern.replace_all(&text, replace).into_owned()
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_large_value_is_hidden_too() {
+        let value = "Zq02pw".repeat(70_000);
+        let private = PrivateValues {
+            env: [("BUNDLE".to_owned(), value.clone())].into(),
+            ..PrivateValues::default()
+        };
+
+        assert!(private.hide_in(&value) == "{{ .env.BUNDLE }}");
     }
 }
