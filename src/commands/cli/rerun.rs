@@ -24,12 +24,14 @@ pub(super) fn plan_failed_cases(
     plan_options: &PlanOptions,
 ) -> Result<Vec<SeededCase>, Failure> {
     let mut cases = Vec::new();
-    for (index, case) in failed_cases.iter().enumerate() {
-        // Secrets are masked in the record, so cases that differ only in a secret look the same. Planning the first of
-        // them already gives them all.
-        let earlier_cases = &failed_cases[..index];
-        if !is_planned_with_earlier_case(case, earlier_cases) {
-            cases.extend(plan_again(case, dir, plan_options)?);
+    for of_one_file in
+        failed_cases.chunk_by(|left, right| left.file == right.file && left.vars == right.vars)
+    {
+        let plans = plan_again(of_one_file, dir, plan_options)?;
+        for (index, case) in of_one_file.iter().enumerate() {
+            if !is_planned_with_earlier_case(case, &of_one_file[..index]) {
+                cases.extend(select_plans(case, &plans, dir)?);
+            }
         }
     }
     Ok(cases)
@@ -69,26 +71,32 @@ fn looks_the_same(case: &FailedCase, other: &FailedCase) -> bool {
     case.file == other.file && case.matrix_values == other.matrix_values && case.seed == other.seed
 }
 
-/// Plans a failed case again from its workflow file, with its recorded variables and seed. If the record has masked a
-/// secret among its matrix values, returns all cases that fit. `dir` is the earlier run's folder, for errors.
+/// Plans failed cases again from the workflow file and the variables that they share. `dir` is the earlier run's folder, for errors.
 fn plan_again(
-    case: &FailedCase,
+    cases: &[FailedCase],
     dir: &Path,
     plan_options: &PlanOptions,
-) -> Result<Vec<SeededCase>, Failure> {
-    let path = find_workflow_file(case, dir)?;
-    let case_options = PlanOptions {
-        vars: merge_variables(case, dir, &plan_options.vars)?,
-        cases: filter_by_unmasked_values(case),
+) -> Result<Vec<Plan>, Failure> {
+    let path = find_workflow_file(&cases[0], dir)?;
+    let filters: Option<Vec<CaseFilter>> = cases.iter().map(filter_by_unmasked_values).collect();
+    let options = PlanOptions {
+        vars: merge_variables(&cases[0], dir, &plan_options.vars)?,
+        cases: filters.unwrap_or_default(),
         ..plan_options.clone()
     };
-    let files = load_workflows(&[path.to_owned()], &case_options)?;
+    let files = load_workflows(&[path.to_owned()], &options)?;
+    Ok(files
+        .into_iter()
+        .flat_map(|file| file.contents.plans)
+        .collect())
+}
 
-    // The filter above has ignored the masked values, so all values are compared now.
-    let plans = files.into_iter().flat_map(|file| file.contents.plans);
+/// The case with its recorded seed. If the record has masked a secret among its matrix values, returns all cases that fit.
+fn select_plans(case: &FailedCase, plans: &[Plan], dir: &Path) -> Result<Vec<SeededCase>, Failure> {
     let cases: Vec<SeededCase> = plans
+        .iter()
         .filter(|plan| has_matrix_values(plan, &case.matrix_values))
-        .map(|plan| SeededCase::new(plan, case.seed))
+        .map(|plan| SeededCase::new(plan.clone(), case.seed))
         .collect();
     if cases.is_empty() {
         let reason = format!("{} no longer has this case", case.file);
@@ -147,15 +155,11 @@ fn merge_variables(
 
 /// Builds a `--case` filter that selects the recorded case by its matrix values. Values that contain a masked secret
 /// cannot be compared, and are left out. If no value remains, returns no filter, which selects all cases.
-fn filter_by_unmasked_values(case: &FailedCase) -> Vec<CaseFilter> {
+fn filter_by_unmasked_values(case: &FailedCase) -> Option<CaseFilter> {
     let mut visible = case.matrix_values.clone();
     visible.retain(|(_axis, value)| !value.contains(MASK));
 
-    if visible.is_empty() {
-        Vec::new()
-    } else {
-        vec![CaseFilter::from_pairs(&visible)]
-    }
+    (!visible.is_empty()).then(|| CaseFilter::from_pairs(&visible))
 }
 
 /// Whether a planned case has the recorded matrix values, either exactly or after its secrets are masked as in the record.

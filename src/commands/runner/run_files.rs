@@ -213,13 +213,21 @@ impl EarlierRun {
         if self.names.is_empty() {
             return Ok(());
         }
-        let subfolder = create_new_folder(dir, self.id.as_deref().unwrap_or(UNNAMED_RUN))?;
+        let name_dir = |error: io::Error| {
+            let message = format!(
+                "cannot move the earlier run in {} aside: {error}",
+                dir.display()
+            );
+            io::Error::new(error.kind(), message)
+        };
+        let name = self.id.as_deref().unwrap_or(UNNAMED_RUN);
+        let subfolder = create_new_folder(dir, name).map_err(name_dir)?;
 
         // The record goes last. If this is interrupted, it still tells the next run what is left to move.
         let mut names = Vec::from_iter(&self.names);
         names.sort_by_key(|name| name.starts_with(EVENTS_FILE));
         for name in names {
-            fs::rename(dir.join(name), subfolder.join(name))?;
+            fs::rename(dir.join(name), subfolder.join(name)).map_err(name_dir)?;
         }
         Ok(())
     }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use crate::case_queries::{has_failed_subtask, was_running_at};
 use crate::tolerated_failure::has_hit_known_bug;
-use joinder_model::event::{Harm, Outcome, TaskRole, Verdict};
+use joinder_model::event::{ExpectationKey, Harm, Outcome, TaskRole, Verdict};
 use joinder_model::state::{
     Case, ChangeKind, ExplainedVerdict, KubeadmCommand, TaskRecord, TaskState,
 };
@@ -52,7 +52,10 @@ impl<'a> Failure<'a> {
 
     /// Some verdicts are only published at the end of the case, so its evidence tells when it failed.
     pub(crate) fn of_invariant(case: &'a Case, check: &'a ExplainedVerdict) -> Self {
-        let time = check.evidence_times().max().unwrap_or(check.time);
+        let mut time = check.evidence_times().max().unwrap_or(check.time);
+        if check.judgement.damage() == Some(Harm::LostWrites) {
+            time = time.max(find_task_after_last_good_read(case, check.time).unwrap_or(time));
+        }
         let task = case
             .tasks
             .iter()
@@ -129,6 +132,27 @@ impl<'a> Failure<'a> {
             self.time,
         )
     }
+}
+
+/// The evidence of a lost write is the write itself, which a later `lostWrites` may still have found. Returns the next task's start.
+fn find_task_after_last_good_read(case: &Case, before: Stamp) -> Option<Stamp> {
+    let checks = case.tasks.iter().flat_map(|task| &task.verdicts);
+    let good_reads = checks.filter(|check| {
+        check
+            .judgement
+            .name
+            .is_expectation(ExpectationKey::LostWrites)
+            && check.judgement.verdict == Verdict::Pass
+    });
+    let last_read = good_reads
+        .map(|check| check.time)
+        .filter(|time| *time < before)
+        .max()?;
+    let mut starts = case
+        .tasks
+        .iter()
+        .filter_map(|task| Some(task.run_time?.start));
+    starts.find(|start| (last_read..before).contains(start))
 }
 
 /// All that makes the case fail.

@@ -19,6 +19,8 @@ const MIN_VALUE_LENGTH: usize = 16;
 const HELD_BACK_BYTES: usize = 6 * 1024;
 /// Number of places tried for cutting a long line, spread over another [`HELD_BACK_BYTES`].
 const CUT_ATTEMPTS: usize = 24;
+/// The key follows on a line of its own, to which a job may add a prefix.
+const CERTIFICATE_KEY_ANNOUNCEMENT: &str = "Using certificate key:";
 /// The width of a PEM line (RFC 7468).
 const PEM_WIDTH: usize = 64;
 
@@ -66,6 +68,7 @@ impl Redactor {
             pem_block: PemBlock::Outside,
             held_back_text: String::new(),
             trailing_name: None,
+            expects_certificate_key: false,
             is_within_masked_secret: false,
             masks_process_secrets: true,
         }
@@ -91,6 +94,8 @@ pub struct LineRedactor<'a> {
     held_back_text: String,
     /// The name of a secret with which the last line ended.
     trailing_name: Option<String>,
+    /// Whether the last line was kubeadm's [`CERTIFICATE_KEY_ANNOUNCEMENT`].
+    expects_certificate_key: bool,
     /// Whether the next piece continues a secret that was replaced.
     is_within_masked_secret: bool,
     /// Whether the secrets that the whole process knows, such as the values of secret variables, are replaced too.
@@ -130,7 +135,10 @@ impl LineRedactor<'_> {
     pub(crate) fn redact(&mut self, line: &str) -> String {
         let is_private_key_line = self.pem_block.is_private_key_line(line);
         self.pem_block = self.pem_block.after_line(line);
-        if is_private_key_line {
+        let announces_key = line.trim_end().ends_with(CERTIFICATE_KEY_ANNOUNCEMENT);
+        let is_announced_key = std::mem::replace(&mut self.expects_certificate_key, announces_key)
+            && is_full_pem_line(last_word(line));
+        if is_private_key_line || is_announced_key {
             return mask_line(line);
         }
 
@@ -223,9 +231,8 @@ impl PemBlock {
             };
         }
 
-        // A key that lacks its `-----END` must end too, or it would hide all later output.
-        let is_key_cut_off = self == Self::PrivateKey && !may_key_continue_after(line);
-        if line.contains(PEM_END) || is_key_cut_off {
+        // A block that lacks its `-----END` must end too: a key would hide all later output, and a certificate all later keys.
+        if line.contains(PEM_END) || !may_key_continue_after(line) {
             Self::Outside
         } else {
             self
