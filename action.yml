@@ -2,7 +2,9 @@ name: joinder
 description: Installs joinder, and checks etcd while a command or a workflow lets kubeadm control planes join
 inputs:
   command:
-    description: Shell commands that create a cluster with kind or kinder, such as ./hack/e2e.sh. They run as in a `run` step with bash.
+    description: Shell commands that create a cluster with kind or kinder, such as ./hack/e2e.sh, or that use the one of `cluster`. They run as in a `run` step with bash.
+  cluster:
+    description: The name of a cluster that an earlier step has created, such as chart-testing after helm/kind-action
   workflow:
     description: In place of a command, a workflow file, or the name of an example such as join/parallel. With neither, joinder is only installed.
   arguments:
@@ -48,10 +50,12 @@ runs:
     env:
       JOINDER_ACTION_WORKFLOW: ${{ inputs.workflow }}
       JOINDER_ACTION_COMMAND: ${{ inputs.command }}
+      JOINDER_ACTION_CLUSTER: ${{ inputs.cluster }}
       JOINDER_ACTION_ARGUMENTS: ${{ inputs.arguments }}
     # shellcheck disable=SC2086
     run: >-
       joinder run ${JOINDER_ACTION_WORKFLOW:+"$JOINDER_ACTION_WORKFLOW"} --artifacts "$RUNNER_TEMP/joinder" $JOINDER_ACTION_ARGUMENTS
+      ${JOINDER_ACTION_CLUSTER:+--name "$JOINDER_ACTION_CLUSTER"}
       ${JOINDER_ACTION_COMMAND:+-- bash --noprofile --norc -eo pipefail -c "$JOINDER_ACTION_COMMAND"}
   - name: Upload the results
     if: always() && (inputs.workflow || inputs.command)

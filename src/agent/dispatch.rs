@@ -170,12 +170,7 @@ impl CallHandler {
                 interval,
                 joining_interval,
             } => sample_etcd(etcd, interval, joining_interval, responder).await,
-            Call::SampleNode {
-                node,
-                interval,
-                log,
-                ignores_exits,
-            } => sample_node(&node, log, ignores_exits, interval, responder).await,
+            Call::SampleNode(sampling) => sample_node(sampling, responder).await,
 
             // The proxies, which disturb kubeadm's calls on purpose.
             Call::Proxy { ipv6, api_servers } => self.run_proxy(ipv6, api_servers).await?,

@@ -42,7 +42,7 @@ fn pretend_success(call: &Call) -> Option<CallResult> {
         },
         // Samplers, clients and proxies run until they are cancelled, and a cancellation itself gets no reply.
         Call::SampleEtcd { .. }
-        | Call::SampleNode { .. }
+        | Call::SampleNode(_)
         | Call::Load { .. }
         | Call::ListRegularly { .. }
         | Call::WriteMarkers { .. }

@@ -7,6 +7,7 @@ use std::time::SystemTime;
 
 use serde_json::Value;
 
+use super::static_pod::find_static_pod_uid;
 use joinder_model::event::upstream::etcd::LOG_PATTERNS;
 use joinder_model::event::{MemberId, Notice};
 use joinder_system::clock::Stamp;
@@ -140,7 +141,8 @@ pub(super) fn list_container_logs(pod_logs_dir: &Path, program: &str) -> Vec<Pat
 
     let mut logs = Vec::new();
     for pod_dir in list_dir(pod_logs_dir) {
-        if file_name(&pod_dir).starts_with(&pod_prefix) {
+        let name = file_name(&pod_dir);
+        if name.starts_with(&pod_prefix) && find_static_pod_uid(&name).is_some() {
             logs.extend(list_dir(&pod_dir.join(program)));
         }
     }

@@ -57,7 +57,11 @@ impl CertificateWatcher {
 /// object exists, and the Node is Ready. Runs forever, and starts over with each new certificate.
 ///
 /// `fallback_node_name` is the name of the Node object if the certificate does not tell it.
-pub(super) async fn follow_registration(fallback_node_name: &str, responder: &Responder) {
+pub(super) async fn follow_registration(
+    fallback_node_name: &str,
+    min_interval: Duration,
+    responder: &Responder,
+) {
     let mut certificate = CertificateWatcher::default();
     let mut registration = Registration::default();
 
@@ -73,7 +77,7 @@ pub(super) async fn follow_registration(fallback_node_name: &str, responder: &Re
                 .report_new_steps(fallback_node_name, responder)
                 .await;
         }
-        sleep(registration.poll_interval()).await;
+        sleep(registration.poll_interval().max(min_interval)).await;
     }
 }
 

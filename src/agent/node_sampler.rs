@@ -20,7 +20,7 @@ use super::kubelet_log::follow_kubelet_log;
 use super::node_layout::NodeLayout;
 use super::node_registration::follow_registration;
 use super::procfs_reader::{Component, ProcFs};
-use super::protocol::{CallResult, Responder};
+use super::protocol::{CallResult, NodeSampling, Responder};
 use joinder_model::event::{EtcdMetrics, Notice, ResourceUsage};
 use joinder_system::clock::Stamp;
 
@@ -28,22 +28,24 @@ use joinder_system::clock::Stamp;
 const COMPONENTS: [&str; 3] = ["etcd", "kube-apiserver", "kubelet"];
 const FILE_POLL_INTERVAL: Duration = Duration::from_millis(100);
 
-/// Reports to the host, forever, what happens in this node: its resource usage at each `interval`, events in etcd's
-/// manifest and log, etcd's exits, and the kubelet's registration and certificate request. Without `etcd_log_file`, the log of etcd's
-/// pod is followed.
-pub(super) async fn sample_node(
-    node_name: &str,
-    etcd_log_file: Option<String>,
-    ignores_exits: bool,
-    interval: Duration,
-    responder: &Responder,
-) {
-    let exits = (!ignores_exits).then(|| follow_etcd_exits(responder));
+/// Reports to the host, forever, what happens in this node: its resource usage, events in etcd's manifest and log, the exits of the
+/// control plane, and the kubelet's registration and certificate request.
+pub(super) async fn sample_node(sampling: NodeSampling, responder: &Responder) {
+    let exits = (!sampling.ignores_exits).then(|| follow_etcd_exits(responder));
+    let min_poll_interval = if sampling.is_sparse {
+        sampling.interval
+    } else {
+        Duration::ZERO
+    };
     tokio::join!(
-        sample_usage(interval, responder),
-        follow_etcd_files(etcd_log_file, responder),
+        sample_usage(sampling.interval, responder),
+        follow_etcd_files(
+            sampling.log,
+            FILE_POLL_INTERVAL.max(min_poll_interval),
+            responder
+        ),
         OptionFuture::from(exits),
-        follow_registration(node_name, responder),
+        follow_registration(&sampling.node, min_poll_interval, responder),
         follow_kubelet_log(responder)
     );
 }
@@ -173,7 +175,7 @@ impl ComponentTracker {
 
 /// Reports, forever, each new `--initial-cluster` in etcd's manifest, and the events in etcd's log. Without `log_file`, the log of
 /// etcd's pod is followed.
-async fn follow_etcd_files(log_file: Option<String>, responder: &Responder) {
+async fn follow_etcd_files(log_file: Option<String>, interval: Duration, responder: &Responder) {
     let mut manifest = ManifestWatcher::of_node();
     let mut log = match log_file {
         Some(path) => EtcdLog::in_file(path),
@@ -187,7 +189,7 @@ async fn follow_etcd_files(log_file: Option<String>, responder: &Responder) {
         for entry in log.read_new_entries() {
             responder.send_notice(entry.time, entry.notice);
         }
-        sleep(FILE_POLL_INTERVAL).await;
+        sleep(interval).await;
     }
 }
 

@@ -8,6 +8,7 @@ use procfs::net::InterfaceDeviceStatus;
 use procfs::process::Stat;
 use procfs::{FromRead, ProcessCGroup, ProcessCGroups};
 
+use super::static_pod::is_cgroup_of_application;
 use joinder_model::event::ResourceUsage;
 use joinder_system::clock::Stamp;
 use joinder_system::proc_files;
@@ -64,7 +65,8 @@ impl ProcFs {
         Self { root: root.into() }
     }
 
-    /// For each of these program names, the oldest running process with that name. Names without a process are left out.
+    /// For each of these program names, the oldest running process with that name. Names without a process are left out, and so
+    /// are the processes of applications' pods.
     pub(super) fn find_oldest(&self, names: &[&str]) -> Vec<Component> {
         let mut oldest = Vec::new();
         for pid in self.pids() {
@@ -139,7 +141,7 @@ impl ProcFs {
     fn component_if_named(&self, pid: u32, names: &[&str]) -> Option<Component> {
         let comm = self.read_process_file(pid, "comm")?;
         let name = comm.trim_end();
-        if !names.contains(&name) {
+        if !names.contains(&name) || self.belongs_to_application(pid) {
             return None;
         }
 
@@ -147,6 +149,17 @@ impl ProcFs {
             name: name.to_owned(),
             pid,
             start_ticks: self.running_stat(pid)?.starttime,
+        })
+    }
+
+    /// A node may run in a pod itself, whose cgroup is then the beginning of every path.
+    fn belongs_to_application(&self, pid: u32) -> bool {
+        let init = self.cgroups(1);
+        self.cgroups(pid).iter().any(|cgroup| {
+            let is_shared = |name: &&str| init.iter().any(|it| it.pathname.contains(name));
+            (cgroup.pathname.split('/'))
+                .filter(|name| !is_shared(name))
+                .any(is_cgroup_of_application)
         })
     }
 

@@ -127,17 +127,7 @@ pub enum Call {
     /// Reports until cancelled what the node and its components use, and what happens in the node: [`CallResult::NodeSample`] at a constant
     /// rate, [`CallResult::Notice`] for each event.
     #[serde(rename = "meter")]
-    SampleNode {
-        /// The name of its Node object.
-        node: String,
-        #[serde(rename = "every")]
-        interval: Duration,
-        /// The file that etcd logs to; default: the log of its pod.
-        log: Option<String>,
-        /// containerd 1.7 gives each event to only one listener, so a second one would take etcd's exits from the first.
-        #[serde(default)]
-        ignores_exits: bool,
-    },
+    SampleNode(NodeSampling),
     /// Runs a proxy between the node's kubeadm and etcd until cancelled: [`CallResult::ProxyStarted`], then [`CallResult::ProxiedCall`] for each
     /// call and [`CallResult::FaultApplied`] for each call that a fault changes, then [`CallResult::Done`]. Also removes its `nft` rule.
     Proxy {
@@ -207,6 +197,22 @@ pub enum Call {
         #[serde(rename = "of")]
         call_id: u64,
     },
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct NodeSampling {
+    /// The name of its Node object.
+    pub node: String,
+    #[serde(rename = "every")]
+    pub interval: Duration,
+    /// The file that etcd logs to; default: the log of its pod.
+    pub log: Option<String>,
+    /// containerd 1.7 gives each event to only one listener, so a second one would take etcd's exits from the first.
+    #[serde(default)]
+    pub ignores_exits: bool,
+    /// Whether files and the Node object are only read at the same rate, to spare a job that is only watched.
+    #[serde(default)]
+    pub is_sparse: bool,
 }
 
 /// Agent to host.

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use super::case_queries::has_several_cases;
 use super::ci::junit;
-use super::{html, repro, trace};
+use super::{health, html, repro, trace};
 use joinder_model::state::{Case, RunState};
 use joinder_system::clock::Stamp;
 use joinder_system::file::{open_regular, write_atomic};
@@ -18,12 +18,13 @@ use joinder_system::file::{open_regular, write_atomic};
 pub(super) const READABLE_BY_ALL: u32 = 0o644;
 
 /// The name of each kind of report, and a text near its start by which joinder recognizes its own.
-const SIGNATURES: [(&str, &str); 5] = [
+const SIGNATURES: [(&str, &str); 6] = [
     (html::CASE_PAGE_FILE, PAGE_SIGNATURE),
     (html::INDEX_FILE, PAGE_SIGNATURE),
     (trace::FILE_NAME, r#""otherData":{"case":"#),
     (junit::FILE_NAME, "<testsuite failures="),
     (repro::REPRO_FILE, repro::SIGNATURE),
+    (health::RESTARTS_FILE, health::RESTARTS_SIGNATURE),
 ];
 const PAGE_SIGNATURE: &str = "– joinder</title>";
 const MAX_SIGNATURE_OFFSET: u64 = 16 << 10;
@@ -112,12 +113,11 @@ pub(super) fn render_case_files(
         render_page_file(run_dir, run, case),
         ReportFile::in_case_folder(case, trace::FILE_NAME, Ok(trace::render_trace(run, case))),
     ];
-    if let Some(text) = repro::render_repro(case) {
-        files.push(ReportFile::in_case_folder(
-            case,
-            repro::REPRO_FILE,
-            Ok(text.into()),
-        ));
+    for (name, text) in [
+        (repro::REPRO_FILE, repro::render_repro(case)),
+        (health::RESTARTS_FILE, health::render_last_lines(case)),
+    ] {
+        files.extend(text.map(|text| ReportFile::in_case_folder(case, name, Ok(text.into()))));
     }
     files
 }

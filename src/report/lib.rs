@@ -10,6 +10,7 @@ mod case_queries;
 mod causes;
 mod ci;
 mod failed_calls;
+mod health;
 mod html;
 mod issue;
 mod kinder_format;

@@ -220,7 +220,13 @@ impl Reporter {
         };
 
         let summary = github::render_step_summary(&self.run);
-        if let Err(error) = append_to_file(&path, &summary) {
+        // What the job has written there, such as the success of its set-up, would come first.
+        let result = if self.run.cases().any(Case::has_wrapped_command_failed) {
+            prepend_to_file(&path, &summary)
+        } else {
+            append_to_file(&path, &summary)
+        };
+        if let Err(error) = result {
             self.print_escaped(&format!(
                 "warning: cannot append to GITHUB_STEP_SUMMARY ({path}): {error}\n"
             ));
@@ -238,6 +244,14 @@ impl Reporter {
             printer.print(text);
         }
     }
+}
+
+fn prepend_to_file(path: &str, text: &str) -> io::Result<()> {
+    let earlier = match std::fs::read(path) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Vec::new(),
+        result => result?,
+    };
+    std::fs::write(path, [text.as_bytes(), &earlier].concat())
 }
 
 fn append_to_file(path: &str, text: &str) -> io::Result<()> {

@@ -11,7 +11,10 @@ pub(crate) fn describe_watch(case: &Case) -> Vec<String> {
     };
     if watch.clusters.is_empty() && watch.plan.wraps_command() {
         // The command has failed, or the verdicts have the reason.
-        return vec!["nothing".to_owned()];
+        let skipped = watch
+            .describe_skipped_clusters()
+            .filter(|_| watch.has_command_failed());
+        return vec![skipped.map_or("nothing".to_owned(), |text| format!("nothing: {text}"))];
     }
     if watch.clusters.is_empty() {
         let reason = watch.describe_missing_nodes();
@@ -24,6 +27,7 @@ pub(crate) fn describe_watch(case: &Case) -> Vec<String> {
             "cluster {cluster} was not watched, because it began while another one existed"
         ));
     }
+    lines.extend(watch.describe_skipped_clusters());
     lines.extend(watch.failure.clone());
     lines.extend(describe_gaps(watch, case));
 
@@ -54,9 +58,10 @@ pub(crate) fn is_watch_incomplete(case: &Case) -> bool {
 }
 
 fn describe_clusters(watch: &WatchRecord, case: &Case) -> String {
-    let describe = |Attachment { cluster, time }: &Attachment| {
-        let seconds = time.since(case.time_origin).as_secs_f64();
-        format!("cluster {cluster} from {seconds:.1}s on")
+    let describe = |attachment: &Attachment| {
+        let seconds = attachment.time.since(case.time_origin).as_secs_f64();
+        let age = if attachment.existed { "existing " } else { "" };
+        format!("{age}cluster {} from {seconds:.1}s on", attachment.cluster)
     };
     let clusters: Vec<String> = watch.clusters.iter().map(describe).collect();
     let text = clusters.join(", then ");

@@ -46,7 +46,7 @@ impl SignalHandlers {
         Ok(Self {
             interrupt: signal(SignalKind::interrupt())?,
             terminate: signal(SignalKind::terminate())?,
-            hangup: (!is_hangup_ignored())
+            hangup: (!is_ignored(SIGHUP))
                 .then(|| signal(SignalKind::hangup()))
                 .transpose()?,
         })
@@ -83,10 +83,10 @@ impl SignalHandlers {
     }
 }
 
-/// Whether joinder was started with `nohup`. A handler would end that, also for the programs that joinder starts.
-pub(crate) fn is_hangup_ignored() -> bool {
+/// Whether joinder's caller ignores the signal, as `nohup` does. A handler would end that, also for the programs that joinder starts.
+pub(crate) fn is_ignored(signal: nix::sys::signal::Signal) -> bool {
     let status = procfs::process::Process::myself().and_then(|process| process.status());
-    status.is_ok_and(|status| status.sigign & (1 << (SignalKind::hangup().as_raw_value() - 1)) != 0)
+    status.is_ok_and(|status| status.sigign & (1 << (signal as i32 - 1)) != 0)
 }
 
 /// Requests the next level after the soft stop: first `hard`, and if that was requested already, `after_hard`.

@@ -30,5 +30,6 @@ mod results;
 mod support;
 #[path = "../common/terminal.rs"]
 mod terminal;
+mod unchanged_job;
 mod version_labels;
 mod wrapped_command;

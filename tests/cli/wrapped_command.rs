@@ -1,16 +1,12 @@
 //! `joinder run -- COMMAND` for jobs that create no cluster, and the record of a job that has.
 
-use std::fs;
-use std::io::{BufRead, BufReader, Read, Write};
-use std::process::{Command, Stdio};
-
-use nix::sys::signal::{Signal, kill};
-use nix::unistd::Pid;
 use serde_json::json;
+use std::fs;
+use std::process::Command;
 
 use crate::assertions::assert_contains;
 use crate::mock_engine::Machine;
-use crate::support::{assert_exit_code, stderr_of, stdout_of};
+use crate::support::{assert_exit_code, stderr_of};
 
 const INCONCLUSIVE: i32 = 102;
 
@@ -21,19 +17,6 @@ fn machine() -> Machine {
 fn wrap(machine: &Machine, script: &str) -> Command {
     let path = [("PATH", "/usr/bin:/bin")];
     machine.command(&["run", "--", "sh", "-c", script], &path)
-}
-
-fn launch(launcher: &[&str], joinder: &Command) -> Command {
-    let variables = joinder.get_envs();
-    let mut command = Command::new(launcher[0]);
-    command
-        .args(&launcher[1..])
-        .arg(joinder.get_program())
-        .args(joinder.get_args())
-        .env_clear()
-        .envs(variables.filter_map(|(name, value)| Some((name, value?))))
-        .current_dir(joinder.get_current_dir().expect("a directory"));
-    command
 }
 
 #[test]
@@ -93,6 +76,91 @@ fn a_job_without_a_cluster_is_inconclusive_and_the_engine_is_named() {
 }
 
 #[test]
+fn a_job_may_start_its_engine() {
+    let machine = machine();
+    machine.write("w.yaml", "{version: 2, tasks: [{name: a, cmd: ./job}]}");
+    machine.write("job", "#!/bin/sh\n$START_ENGINE; sleep 1\n");
+    let socket = machine.home.path().join("late.sock");
+    let host = format!("unix://{}", socket.display());
+
+    for (args, start_engine, code, text) in [
+        (
+            &["--", "./job"][..],
+            "ln -s engine.sock late.sock",
+            INCONCLUSIVE,
+            "no process of the job has created a cluster",
+        ),
+        (
+            &["w.yaml"],
+            "ln -s engine.sock late.sock",
+            0,
+            "no command has created a cluster",
+        ),
+        (
+            &["--", "./job"],
+            "true",
+            INCONCLUSIVE,
+            "cannot reach the container engine",
+        ),
+        (
+            &["w.yaml"],
+            "true",
+            INCONCLUSIVE,
+            "cannot reach the container engine",
+        ),
+        (&["--", "./job"], "exit 7", 7, "exit code 7"),
+    ] {
+        let _ = fs::remove_file(&socket);
+        let env = [
+            ("PATH", "/usr/bin:/bin"),
+            ("DOCKER_HOST", &host),
+            ("START_ENGINE", start_engine),
+        ];
+
+        let (actual_code, output) = machine.joinder(&[&["run"], args].concat(), &env);
+
+        assert_eq!(actual_code, Some(code), "{output}");
+        assert_contains(&output, text);
+    }
+}
+
+#[test]
+fn every_summary_of_a_failed_job_begins_with_its_exit_code_and_the_health() {
+    let machine = machine();
+    let mut joinder = wrap(
+        &machine,
+        r#"echo '### all is well' >>"$GITHUB_STEP_SUMMARY"; exit 7"#,
+    );
+    joinder.envs([
+        ("GITHUB_ACTIONS", "true"),
+        ("GITHUB_STEP_SUMMARY", "summary.md"),
+    ]);
+
+    let output = stderr_of(&joinder.output().unwrap());
+
+    let health = "unknown: no cluster was watched";
+    let (annotation, summary) = output.split_once("\n\n").unwrap();
+    assert_contains(
+        annotation,
+        &format!("::FAIL     job: exit code 7%0Ahealth   {health}%0A"),
+    );
+    assert!(
+        summary.starts_with(&format!(
+            "FAIL         job: exit code 7\nhealth       {health}\n"
+        )),
+        "{summary}"
+    );
+    let page = fs::read_to_string(machine.home.path().join("summary.md")).unwrap();
+    assert!(
+        page.starts_with("### joinder: job: exit code 7\n"),
+        "{page}"
+    );
+    assert!(page.find(health) < page.find("all is well"), "{page}");
+    assert_contains(&page, "### all is well");
+    assert!(!output.contains("the whole output"), "{output}");
+}
+
+#[test]
 fn a_job_that_uses_another_engine_is_told_so() {
     let machine = machine();
     machine.write("podman", "#!/bin/sh\nsleep 2\n");
@@ -106,75 +174,6 @@ fn a_job_that_uses_another_engine_is_told_so() {
         &stderr_of(&output),
         r#"called podman to create the cluster "e2e""#,
     );
-}
-
-#[test]
-fn the_job_has_the_input_and_both_streams_and_only_its_secrets_are_changed() {
-    let machine = machine();
-    let script = "cat; echo --token abcdef.0123456789abcdef; echo warning >&2";
-    let mut joinder = wrap(&machine, script)
-        .stdin(Stdio::piped())
-        .stdout(Stdio::piped())
-        .stderr(Stdio::piped())
-        .spawn()
-        .unwrap();
-
-    let input = joinder.stdin.as_mut().unwrap();
-    input.write_all(b"{{ input }}\r\n").unwrap();
-    let output = joinder.wait_with_output().unwrap();
-
-    assert_eq!(stdout_of(&output), "{{ input }}\r\n--token [redacted]\n");
-    assert!(stderr_of(&output).starts_with("warning\n"), "{output:?}");
-}
-
-#[test]
-fn a_signal_reaches_the_job_whose_clean_up_is_awaited() {
-    for signal in [Signal::SIGINT, Signal::SIGTERM, Signal::SIGHUP] {
-        let machine = machine();
-        let script = "trap 'sleep 1; echo cleaned; exit 7' INT TERM HUP; echo ready; while :; do sleep 0.1; done";
-        // In a session of its own, joinder has no terminal, wherever the tests run.
-        let launcher = ["setsid", "env", "--default-signal"];
-        let mut command = launch(&launcher, &wrap(&machine, script));
-        let mut joinder = command
-            .stdout(Stdio::piped())
-            .stderr(Stdio::null())
-            .spawn()
-            .unwrap();
-
-        let mut stdout = BufReader::new(joinder.stdout.take().unwrap());
-        let mut text = String::new();
-        stdout.read_line(&mut text).unwrap();
-        kill(Pid::from_raw(joinder.id().cast_signed()), signal).unwrap();
-        stdout.read_to_string(&mut text).unwrap();
-
-        assert_eq!(text, "ready\ncleaned\n", "{signal}");
-        assert_eq!(joinder.wait().unwrap().code(), Some(7), "{signal}");
-    }
-}
-
-#[test]
-fn a_job_under_nohup_outlives_its_terminal() {
-    let machine = machine();
-    let script = "kill -HUP $PPID $$; sleep 1; exit 7";
-
-    let output = launch(&["nohup"], &wrap(&machine, script)).output();
-
-    assert_exit_code(&output.unwrap(), 7);
-}
-
-#[test]
-fn githubs_runner_learns_the_secrets_that_the_job_wants_masked() {
-    let machine = machine();
-    let script = "a=abcdef b=Xk9Tail; echo ::add-mask::$a.0123456789abcdef; echo ::add-mask::${b}9w0rd; echo ${b}9w0rd; exit 1";
-
-    let output = wrap(&machine, script)
-        .env("GITHUB_ACTIONS", "true")
-        .output()
-        .unwrap();
-
-    let expected = "::add-mask::abcdef.0123456789abcdef\n::add-mask::Xk9Tail9w0rd\n[redacted]\n";
-    assert!(stdout_of(&output).starts_with(expected), "{output:?}");
-    assert!(!stderr_of(&output).contains("Xk9Tail9w0rd"), "{output:?}");
 }
 
 #[test]

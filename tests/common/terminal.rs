@@ -1,7 +1,7 @@
 //! A pseudo-terminal, which several test programs include by its path.
 
 use std::fs::File;
-use std::io::Read;
+use std::io::{Read, Write};
 use std::os::unix::fs::OpenOptionsExt;
 use std::process::{Child, Command};
 
@@ -64,6 +64,20 @@ impl Terminal {
             );
             printed.extend_from_slice(&buffer[..length]);
         }
+    }
+
+    #[allow(dead_code, reason = "not every test program needs it")]
+    pub(crate) fn type_keys(&mut self, keys: &str) {
+        self.master.write_all(keys.as_bytes()).expect("typed");
+    }
+
+    /// What is printed until all processes have closed the terminal, and the program's exit code.
+    #[allow(dead_code, reason = "not every test program needs it")]
+    pub(crate) fn read_to_end(mut self) -> (Vec<u8>, Option<i32>) {
+        let mut printed = Vec::new();
+        // The end is an error, EIO.
+        let _ = self.master.read_to_end(&mut printed);
+        (printed, self.program.wait().expect("ends").code())
     }
 
     /// Closes the terminal, and waits for the program's exit code.

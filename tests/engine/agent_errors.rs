@@ -20,7 +20,7 @@ async fn a_script_that_the_fake_agent_does_not_know_fails_the_test_even_if_its_e
 async fn the_reason_why_measuring_ended_is_recorded() {
     let rig = Rig::new();
     rig.nodes
-        .refuse_calls(|call| matches!(call, Call::SampleNode { .. }));
+        .refuse_calls(|call| matches!(call, Call::SampleNode(_)));
 
     let run = rig
         .run(&plan("{version: 2, tasks: [{name: init, init: {}}]}"))

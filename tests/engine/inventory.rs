@@ -263,10 +263,10 @@ async fn only_the_observer_of_a_run_listens_for_the_exits_of_etcd() {
     rig.nodes.refuse_calls(|call| {
         let listens = matches!(
             call,
-            Call::SampleNode {
+            Call::SampleNode(joinder_agent::NodeSampling {
                 ignores_exits: false,
                 ..
-            }
+            })
         );
         LISTENERS.fetch_add(listens.into(), Ordering::Relaxed);
         false

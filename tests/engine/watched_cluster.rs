@@ -150,24 +150,97 @@ fn watched_nodes(run: &FinishedRun) -> Vec<&str> {
 }
 
 #[tokio::test(start_paused = true)]
-async fn only_new_nodes_of_the_named_cluster_are_touched_and_none_is_removed() {
+async fn a_named_cluster_that_exists_is_sampled_before_the_first_task_and_none_is_removed() {
     let rig = rig_with_kinds_network().await;
     create_node(&rig, "mine", 1).await;
+    create_node(&rig, "other", 2).await;
 
-    let run = run_while(&rig, &plan_that_watches(false), async {
-        create_node(&rig, "mine", 2).await;
-        create_node(&rig, "mine-too", 3).await;
-    })
+    let run = run_while(
+        &rig,
+        &plan_that_watches(false),
+        create_node(&rig, "mine-too", 3),
+    )
     .await;
 
     run.assert_passed();
-    assert_eq!(watched_nodes(&run), ["mine-control-plane2"]);
-    assert_untouched(&rig, "mine-control-plane1");
+    assert_eq!(watched_nodes(&run), ["mine-control-plane1"]);
+    let first =
+        |is_wanted: fn(&Event) -> bool| run.events.iter().position(is_wanted).expect("an event");
+    assert!(
+        first(|it| matches!(it, Event::EtcdSampled { .. }))
+            < first(|it| matches!(it, Event::TaskStarted { .. }))
+    );
+    assert_untouched(&rig, "other-control-plane2");
     assert_untouched(&rig, "mine-too-control-plane3");
     assert_eq!(
         rig.engine.list_containers(&[]).await.expect("listed").len(),
         3
     );
+}
+
+#[tokio::test(start_paused = true)]
+async fn of_a_cluster_that_the_job_replaces_only_the_new_one_is_judged() {
+    let plan = plan("{version: 2, cluster: {name: mine}, tasks: [{name: job, wait: {time: 2m}}]}");
+
+    for (is_replaced, has_alarm_again, exit_code) in
+        [(false, false, 100), (true, false, 0), (true, true, 100)]
+    {
+        let rig = rig_with_kinds_network().await;
+        create_node(&rig, "mine", 1).await;
+        rig.nodes.raise_alarm("mine-control-plane1");
+
+        let run = run_while(&rig, &plan, async {
+            sleep(Duration::from_secs(30)).await;
+            if is_replaced {
+                remove_node(&rig, "mine-control-plane1").await;
+                create_node(&rig, "mine", 2).await;
+            }
+            if has_alarm_again {
+                rig.nodes.raise_alarm("mine-control-plane2");
+            }
+        })
+        .await;
+
+        assert_eq!(run.exit_code(), exit_code);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_workflow_that_may_have_missed_its_cluster_is_inconclusive() {
+    for (more_keys, has_new_cluster, exit_code) in [
+        ("", false, 0),
+        ("", true, 102),
+        (
+            ", breaks: {nodes: control-planes, harm: [outage]}",
+            false,
+            102,
+        ),
+    ] {
+        let rig = rig_with_kinds_network().await;
+        create_node(&rig, "older", 1).await;
+        let plan = plan(&format!(
+            "{{version: 2, cluster: {{name: a}}, tasks: [{{name: job, wait: {{time: 1m}}{more_keys}}}]}}"
+        ));
+
+        let run = run_while(&rig, &without_name(plan), async {
+            if has_new_cluster {
+                create_node(&rig, "by-a-daemon", 2).await;
+            }
+        })
+        .await;
+
+        assert_eq!(run.exit_code(), exit_code, "{more_keys}");
+        let reason = &run.judgement("I1 one-cluster").actual;
+        assert_contains(
+            reason,
+            if has_new_cluster {
+                "--name by-a-daemon"
+            } else {
+                "--name older"
+            },
+        );
+        assert_untouched(&rig, "older-control-plane1");
+    }
 }
 
 #[tokio::test(start_paused = true)]

@@ -17,7 +17,7 @@ fn without_an_engine_a_watched_job_passes_with_its_own_testcases() {
 
     let output = rig.test_workflow(&[]).assert_exit_code(0);
 
-    assert_contains(&output.stderr, "the container engine cannot be reached");
+    assert_contains(&output.stderr, "cannot reach the container engine");
     assert_contains(&output.stdout, "SUCCESS!");
     assert_eq!(rig.junit().len(), 1);
 }

@@ -6,6 +6,8 @@ use joinder_model::event::upstream::etcd::metric;
 use joinder_model::event::{EtcdMetrics, MemberId};
 
 const LEADER_CHANGES: &str = "etcd_server_leader_changes_seen_total";
+const SLOW_REQUESTS: &str = "etcd_server_slow_apply_total";
+const PENDING_PROPOSALS: &str = "etcd_server_proposals_pending";
 const PROPOSALS: &str = "etcd_server_proposals_committed_total";
 /// etcd's largest bucket for fsync is about 8 s. A bound above this limit is nonsense, and could overflow as a duration.
 const MAX_BUCKET_SECONDS: f64 = 86_400.0;
@@ -30,6 +32,9 @@ pub(crate) fn parse_metrics(text: &str) -> EtcdMetrics {
         active_peers: connected_peers(&connections_by_peer).collect(),
         lacks_active_peers: is_peer_metric_missing,
         fsyncs,
+        fsync_seconds: Some(lines.seconds_of(&format!("{}_sum", metric::FSYNC))),
+        pending_proposals: lines.value_of(PENDING_PROPOSALS),
+        slow_requests: lines.value_of(SLOW_REQUESTS),
         fsync_p99: percentile_99(&fsync_buckets, fsyncs),
     }
 }
@@ -62,6 +67,11 @@ impl<'a> MetricLines<'a> {
     /// The value of a metric that has a single line; 0 if it is missing.
     fn value_of(&self, name: &str) -> u64 {
         self.named(name).last().map_or(0, MetricLine::count)
+    }
+
+    fn seconds_of(&self, name: &str) -> f64 {
+        let mut values = self.named(name).map(|line| line.value);
+        values.find(|seconds| seconds.is_finite()).unwrap_or(0.0)
     }
 
     /// The total of a metric that has a line for each peer.
@@ -210,6 +220,7 @@ mod tests {
     #[test]
     fn missing_and_invalid_metrics_count_as_zero() {
         let nothing = EtcdMetrics {
+            fsync_seconds: Some(0.0),
             lacks_active_peers: true,
             ..EtcdMetrics::default()
         };

@@ -1,4 +1,6 @@
-//! The ends of etcd's container, from the events of the CRI. The messages have only the fields of `runtime/v1/api.proto` that are needed.
+//! The ends of the control plane's containers, from the events of the CRI. The messages have only the fields of `runtime/v1/api.proto` that are needed.
+
+use std::collections::BTreeMap;
 
 use nix::sys::signal::Signal;
 use prost::Message;
@@ -6,6 +8,7 @@ use prost::Message;
 use super::{Exit, LogTail, SIGNAL_BASE};
 use crate::cgroup::CgroupFs;
 use crate::cri::{self, CriError};
+use crate::static_pod::find_static_pod_uid;
 use joinder_system::clock::Stamp;
 
 const SOCKET: &str = "/run/containerd/containerd.sock";
@@ -48,13 +51,13 @@ struct ContainerMetadata {
     name: String,
 }
 
-/// Returns when the runtime ends the stream.
-pub(super) async fn follow(report: &impl Fn(Exit)) -> Result<(), CriError> {
+/// Reports the name and the exit of each container of a static pod. Returns when the runtime ends the stream.
+pub(super) async fn follow(report: &impl Fn(String, Exit)) -> Result<(), CriError> {
     let mut oom_kills = OomKills::from_now_on(CgroupFs::of_node());
     cri::follow_container_events(SOCKET, |message| {
         let event = ContainerEvent::decode(message).unwrap_or_default();
-        if let Some(exit) = event.into_exit_of_etcd(&mut oom_kills) {
-            report(exit);
+        if let Some((name, exit)) = event.into_exit(&mut oom_kills) {
+            report(name, exit);
         }
     })
     .await
@@ -63,54 +66,51 @@ pub(super) async fn follow(report: &impl Fn(Exit)) -> Result<(), CriError> {
 /// With cgroup v2, systemd can remove a container's cgroup before containerd has seen its OOM kill. The cgroups above it remain.
 struct OomKills {
     node: CgroupFs,
-    earlier_count: u64,
+    count_at_start: u64,
+    /// By the UID of the pod.
+    explained_counts: BTreeMap<String, u64>,
 }
 
 impl OomKills {
     fn from_now_on(node: CgroupFs) -> Self {
         Self {
-            earlier_count: node.count_oom_kills(),
+            count_at_start: node.count_oom_kills(),
+            explained_counts: BTreeMap::new(),
             node,
         }
     }
 
-    /// Whether the node has had a kill since the last call, and not only in other pods.
+    /// Whether the pod has had a kill since the last call for it.
     fn take_new_kill(&mut self, pod_uid: &str) -> bool {
-        let count = self.node.count_oom_kills();
-        let has_new_kill = count > std::mem::replace(&mut self.earlier_count, count);
-        has_new_kill && (self.node.find_pod(pod_uid)).is_some_and(|pod| pod.count_oom_kills() > 0)
+        let count = self
+            .node
+            .find_pod(pod_uid)
+            .map_or(0, |pod| pod.count_oom_kills());
+        let earlier_count = self.explained_counts.insert(pod_uid.to_owned(), count);
+        count > earlier_count.unwrap_or(0) && self.node.count_oom_kills() > self.count_at_start
     }
 }
 
-/// Takes `…/NAMESPACE_POD_UID/CONTAINER/0.log`.
-fn find_pod_uid(log_path: &str) -> Option<&str> {
-    log_path.rsplit('/').nth(2)?.rsplit('_').next()
-}
-
 impl ContainerEvent {
-    fn into_exit_of_etcd(self, oom_kills: &mut OomKills) -> Option<Exit> {
+    fn into_exit(self, oom_kills: &mut OomKills) -> Option<(String, Exit)> {
         let mut statuses = self.statuses.into_iter();
         let status = statuses.find(|status| status.id == self.container_id)?;
-        // A user's own pod may have a container of that name too.
-        let is_member =
-            status.metadata?.name == "etcd" && status.log_path.contains("/kube-system_etcd-");
-        if self.event_type != CONTAINER_STOPPED_EVENT
-            || !is_member
-            || status.reason == UNKNOWN_REASON
-        {
+        if self.event_type != CONTAINER_STOPPED_EVENT || status.reason == UNKNOWN_REASON {
             return None;
         }
+        // The log is `…/POD_DIRECTORY/CONTAINER/0.log`.
+        let pod_uid = find_static_pod_uid(status.log_path.rsplit('/').nth(2)?)?;
 
         let finished = jiff::Timestamp::from_nanosecond(status.finished_at.into()).ok()?;
-        let has_new_kill =
-            find_pod_uid(&status.log_path).is_some_and(|uid| oom_kills.take_new_kill(uid));
+        let has_new_kill = oom_kills.take_new_kill(pod_uid);
         let is_killed = status.exit_code == SIGNAL_BASE + Signal::SIGKILL as i32;
-        Some(Exit {
+        let exit = Exit {
             time: Stamp::from_wall(finished),
             code: status.exit_code,
             is_out_of_memory: status.reason == OUT_OF_MEMORY_REASON || (is_killed && has_new_kill),
             log: LogTail::read(&status.log_path),
-        })
+        };
+        Some((status.metadata?.name, exit))
     }
 }
 
@@ -140,6 +140,20 @@ mod tests {
     }
 
     #[test]
+    fn the_end_of_an_applications_etcd_is_not_reported() {
+        let cgroups = folder_with(&[]);
+        let mut event = stopped(137, "Error");
+        event.statuses[0].log_path =
+            "/made-up/kube-system_etcd-0_0b7f3c1a-52de-4c0e-9a41-7d2f6e8b1c35/etcd/0.log".into();
+
+        assert!(
+            event
+                .into_exit(&mut OomKills::from_now_on(CgroupFs::new(cgroups.path())))
+                .is_none()
+        );
+    }
+
+    #[test]
     fn an_oom_kill_that_containerd_has_missed_is_found_in_the_cgroup_of_the_pod() {
         let controllers_of_pod = format!("{POD}/cgroup.controllers");
         let cgroups = folder_with(&[("cgroup.controllers", ""), (&controllers_of_pod, "")]);
@@ -152,6 +166,8 @@ mod tests {
             // that kill explains no later one
             (2, 1, 137, "Error", false),
             (3, 1, 1, "Error", false),
+            // nor does it together with one in another pod
+            (4, 1, 137, "Error", false),
             // as with cgroup v1, whose counts leave out the cgroups below
             (3, 1, 137, "OOMKilled", true),
         ] {
@@ -160,9 +176,9 @@ mod tests {
                 std::fs::write(file, format!("oom 9\noom_kill {count}\n")).unwrap();
             }
 
-            let exit = stopped(code, reason).into_exit_of_etcd(&mut oom_kills);
+            let exit = stopped(code, reason).into_exit(&mut oom_kills);
 
-            let end = exit.unwrap().classify();
+            let end = exit.unwrap().1.classify();
             assert_eq!(
                 end == ProcessEnd::OutOfMemory,
                 is_oom_kill,

@@ -96,6 +96,19 @@ mod tests {
     }
 
     #[test]
+    fn a_component_of_kubernetes_fails_with_its_last_error() {
+        let lines = [
+            r#"E0109 10:00:00.1 1 leaderelection.go:445] "Error retrieving lease lock""#,
+            r#"E0109 10:00:00.2 1 controllermanager.go:340] "leaderelection lost""#,
+            r#"I0109 10:00:00.3 1 gc.go:12] "Shutting down""#,
+        ];
+        assert_eq!(
+            classify(1, false, &lines),
+            failed(1, r#""leaderelection lost""#)
+        );
+    }
+
+    #[test]
     fn a_failure_has_the_error_from_the_log() {
         let from_runtime = [
             &format!("2027-01-05T10:00:00.1Z stderr F {START}"),

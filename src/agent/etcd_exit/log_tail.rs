@@ -1,4 +1,4 @@
-//! The last lines that an etcd process has written.
+//! The last lines that etcd or another component has written.
 
 use std::fs::File;
 use std::io::{self, Read, Seek, SeekFrom};
@@ -6,10 +6,13 @@ use std::io::{self, Read, Seek, SeekFrom};
 use serde::Deserialize;
 
 use joinder_model::event::upstream::etcd::{FATAL_LINE_PREFIXES, SHUTDOWN_MESSAGE, START_MESSAGE};
+use joinder_model::event::upstream::klog;
 
 /// A panic prints the stacks of all goroutines.
 const MAX_BYTES: u64 = 512 << 10;
 const MAX_MESSAGE_LENGTH: usize = 200;
+const KEPT_LINES: usize = 30;
+const MAX_KEPT_LINE_BYTES: usize = 2_000;
 
 /// Empty if the log cannot be read.
 #[derive(Clone, Debug, Default)]
@@ -53,8 +56,27 @@ impl LogTail {
     }
 
     pub(super) fn find_fatal_error(&self) -> Option<String> {
-        let error = self.lines.iter().find_map(|line| describe_if_fatal(line))?;
-        Some(error.chars().take(MAX_MESSAGE_LENGTH).collect())
+        let error = self.lines.iter().find_map(|line| describe_if_fatal(line));
+        let error = error.map(|error| error.chars().take(MAX_MESSAGE_LENGTH).collect());
+        error.or_else(|| self.find_last_error_of_component())
+    }
+
+    /// Kubernetes' components log an ordinary error before they exit.
+    fn find_last_error_of_component(&self) -> Option<String> {
+        let last_lines = self.last_lines();
+        let mut entries = last_lines
+            .iter()
+            .rev()
+            .filter_map(|line| klog::split_header(line));
+        let (_level, text) = entries.find(|(level, _text)| matches!(level, 'E' | 'F'))?;
+        Some(text.to_owned())
+    }
+
+    /// Long lines are left out, because a secret that is cut may no longer be recognised.
+    pub(super) fn last_lines(&self) -> Vec<String> {
+        let last = &self.lines[self.lines.len().saturating_sub(KEPT_LINES)..];
+        let short = last.iter().filter(|line| line.len() <= MAX_KEPT_LINE_BYTES);
+        short.cloned().collect()
     }
 }
 

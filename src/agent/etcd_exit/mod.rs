@@ -1,4 +1,5 @@
-//! Reports each end of etcd's process, as its supervisor has seen it: the container runtime, systemd, or this agent.
+//! Reports each end of etcd's process, as its supervisor has seen it: the container runtime, systemd, or this agent. The runtime also tells
+//! the ends of the other static pods.
 //!
 //! Only a parent learns how a process has ended. Asking afterwards would be too late, because a container can be removed at once.
 

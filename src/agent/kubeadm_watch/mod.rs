@@ -14,6 +14,7 @@ mod options;
 mod report;
 mod shim;
 mod unseen;
+mod verbose_lines;
 mod visit;
 mod wrapped_files;
 

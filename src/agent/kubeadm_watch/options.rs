@@ -15,4 +15,7 @@ pub struct Visit {
     pub kubeadm_files: KubeadmFiles,
     /// Whether the agent was copied into the node for this visit.
     pub removes_agent: bool,
+    /// Whether it fails if the node is watched already, and so does not take that watch's socket.
+    #[serde(default)]
+    pub yields_to_other_watch: bool,
 }

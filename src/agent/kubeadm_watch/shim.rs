@@ -18,6 +18,7 @@ use nix::unistd::Pid;
 use super::added_flag::AddedFlag;
 use super::config_input::ConfigInput;
 use super::report::{KubeadmCommand, SOCKET, ShimReport, UNTOUCHED_MARKER, UNWATCHED_VARIABLE};
+use super::verbose_lines::VerboseLineFilter;
 use super::wrapped_files::{SHIM_SUBCOMMAND, is_any_kubeadm_wrapped};
 use crate::PROGRAM_PATH;
 use crate::proxy::enter_kubeadm_cgroup_if_proxied;
@@ -66,6 +67,8 @@ fn run_and_report(
     };
     let args = with_flags(args, added_flags.iter().map(|flag| flag.to_argument()));
 
+    let has_added_verbosity = added_flags.contains(&AddedFlag::Verbosity);
+
     let time = Stamp::now();
     let mut command = Command::new(real);
     command.args(with_flags(&args, config.replay_flag()));
@@ -86,7 +89,7 @@ fn run_and_report(
     });
     thread::scope(|scope| {
         for stream in streams {
-            scope.spawn(|| stream.forward(agent));
+            scope.spawn(|| stream.forward(agent, has_added_verbosity));
         }
     });
 
@@ -222,7 +225,7 @@ fn identify_file(file: &File) -> io::Result<(u64, u64)> {
 
 impl OutputStream {
     /// Passes the bytes on at once, since a prompt has no newline. If the caller closes its end, kubeadm's pipe breaks too.
-    fn forward(mut self, agent: &AgentConnection) {
+    fn forward(mut self, agent: &AgentConnection, has_added_verbosity: bool) {
         let pipe = self.pipe;
         let report_line = |text, continues| {
             agent.send(&ShimReport::Line {
@@ -233,14 +236,17 @@ impl OutputStream {
             });
         };
         let mut lines = LineSplitter::default();
+        let mut filter =
+            (has_added_verbosity && pipe == Pipe::Err).then(VerboseLineFilter::default);
         let mut buffer = vec![0; CHUNK_BYTES];
 
         while let Ok(length @ 1..) = self.from_kubeadm.read(&mut buffer) {
             let chunk = &buffer[..length];
             lines.feed(chunk, report_line);
+            let filtered = filter.as_mut().map(|filter| filter.apply(chunk));
             if self
                 .to_caller
-                .write_all(chunk)
+                .write_all(filtered.as_deref().unwrap_or(chunk))
                 .is_err_and(|error| error.kind() == io::ErrorKind::BrokenPipe)
             {
                 break;

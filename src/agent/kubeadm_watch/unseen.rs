@@ -5,13 +5,14 @@ use std::fs;
 use std::path::PathBuf;
 use std::time::SystemTime;
 
-use procfs::process::{Process, all_processes};
+use procfs::process::Process;
 use serde::{Deserialize, Serialize};
 
 use super::report::KubeadmCommand;
 use joinder_model::event::inspection::KUBELET_FLAGS;
 use joinder_model::event::upstream::kubeadm_args::KubeadmArgs;
 use joinder_system::clock::Stamp;
+use joinder_system::process::list_pids;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UnseenKubeadm {
@@ -119,17 +120,16 @@ impl UnseenDetector {
 }
 
 fn list_changing_kubeadms() -> impl Iterator<Item = KubeadmProcess> {
-    let processes = all_processes().into_iter().flatten().flatten();
-    processes.filter_map(|process| as_changing_kubeadm(&process))
+    list_pids().filter_map(as_changing_kubeadm)
 }
 
-fn as_changing_kubeadm(process: &Process) -> Option<KubeadmProcess> {
-    let binary = process.exe().ok()?;
+fn as_changing_kubeadm(pid: i32) -> Option<KubeadmProcess> {
+    let binary = fs::read_link(format!("/proc/{pid}/exe")).ok()?;
     if !binary.file_name()?.to_str()?.starts_with("kubeadm") {
         return None;
     }
-    let argv = process.cmdline().ok()?;
-    let pid = process.pid.cast_unsigned();
+    let argv = Process::new(pid).ok()?.cmdline().ok()?;
+    let pid = pid.cast_unsigned();
     KubeadmArgs::parse(&argv)
         .changes_cluster()
         .then_some(KubeadmProcess { pid, binary, argv })

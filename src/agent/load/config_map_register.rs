@@ -2,26 +2,52 @@
 
 use super::config_maps::{ApiObject, ConfigMaps};
 use super::finished_call::{FinishedCall, NO_REVISION};
-use crate::http_client::{ApiClient, Method};
+use crate::http_client::{ApiClient, HttpError, HttpResponse, Method};
 
-const CLIENT: ApiClient = ApiClient::ADMIN;
+/// With fewer than half of its backends healthy, Envoy uses them all in turn. Other clients take turns too.
+const MAX_CONNECTION_ATTEMPTS: usize = 10;
 
 /// A `ConfigMap` that holds one number.
-pub(super) struct ConfigMapRegister(ConfigMaps);
+pub(super) struct ConfigMapRegister {
+    objects: ConfigMaps,
+    client: ApiClient,
+    connection_attempts: usize,
+}
 
 impl ConfigMapRegister {
-    pub(super) fn new(name: &str) -> Self {
-        Self(ConfigMaps::new(name))
+    pub(super) fn new(name: &str, retries_connections: bool) -> Self {
+        Self {
+            objects: ConfigMaps::new(name),
+            client: ApiClient::ADMIN,
+            connection_attempts: if retries_connections {
+                MAX_CONNECTION_ATTEMPTS
+            } else {
+                1
+            },
+        }
+    }
+
+    async fn request(&self, method: Method, path: &str) -> Result<HttpResponse, HttpError> {
+        for _ in 1..self.connection_attempts {
+            match self.client.request(method.clone(), path).await {
+                Err(HttpError::Connect { .. }) => {}
+                result => return result,
+            }
+        }
+        self.client.request(method, path).await
     }
 
     /// Writes a number to the `ConfigMap`, which is created if it does not exist. If that fails, the result says whether the write
     /// may have taken effect.
     pub(super) async fn write(&self, number: u64) -> FinishedCall {
         // This is a server-side apply. With `force`, it also overwrites fields that someone else has set.
-        let method = Method::Apply(self.0.register_json(number));
-        let path = format!("{}?fieldManager=joinder&force=true", self.0.register_path());
+        let method = Method::Apply(self.objects.register_json(number));
+        let path = format!(
+            "{}?fieldManager=joinder&force=true",
+            self.objects.register_path()
+        );
 
-        let response = match CLIENT.request(method, &path).await {
+        let response = match self.request(method, &path).await {
             Ok(response) => response,
             Err(error) if error.may_have_been_sent() => return FinishedCall::unknown(error),
             Err(error) => return FinishedCall::failed(error),
@@ -36,7 +62,10 @@ impl ConfigMapRegister {
 
     /// Reads the number in the `ConfigMap`. If that does not exist yet, the read succeeds without a value.
     pub(super) async fn read(&self) -> FinishedCall {
-        let response = match CLIENT.request(Method::Get, &self.0.register_path()).await {
+        let response = match self
+            .request(Method::Get, &self.objects.register_path())
+            .await
+        {
             Ok(response) => response,
             Err(error) => return FinishedCall::failed(error),
         };

@@ -39,9 +39,17 @@ pub enum LoadClient {
     /// Reads the registers below `prefix` in turn, with linearizable reads.
     Reader { etcd: EtcdAccess, prefix: String },
     /// Writes a number to a `ConfigMap` in `kube-system`, and creates it if necessary.
-    ApiWriter { config_map: String },
+    ApiWriter {
+        config_map: String,
+        #[serde(default)]
+        retries_connections: bool,
+    },
     /// Reads that number.
-    ApiReader { config_map: String },
+    ApiReader {
+        config_map: String,
+        #[serde(default)]
+        retries_connections: bool,
+    },
 }
 
 /// One watcher: what it watches, and from where on.

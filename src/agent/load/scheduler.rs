@@ -146,12 +146,14 @@ impl Caller {
             LoadClient::Reader { etcd, prefix } => {
                 Role::EtcdReader(MemberConnection::new(etcd, prefix))
             }
-            LoadClient::ApiWriter { config_map } => {
-                Role::ApiWriter(ConfigMapRegister::new(config_map))
-            }
-            LoadClient::ApiReader { config_map } => {
-                Role::ApiReader(ConfigMapRegister::new(config_map))
-            }
+            LoadClient::ApiWriter {
+                config_map,
+                retries_connections,
+            } => Role::ApiWriter(ConfigMapRegister::new(config_map, *retries_connections)),
+            LoadClient::ApiReader {
+                config_map,
+                retries_connections,
+            } => Role::ApiReader(ConfigMapRegister::new(config_map, *retries_connections)),
         };
         Self {
             name: load.name.clone(),

@@ -204,10 +204,15 @@ impl Supervisor {
         let config_map = context.settings.config_map();
         let rate = context.settings.reads_per_second;
 
+        let retries_connections = context.settings.retries_connections;
         let writer = LoadClient::ApiWriter {
             config_map: config_map.clone(),
+            retries_connections,
         };
-        let reader = LoadClient::ApiReader { config_map };
+        let reader = LoadClient::ApiReader {
+            config_map,
+            retries_connections,
+        };
         [
             context.client_spec("api-writer".into(), ANY_NODE, rate, writer),
             context.client_spec("api-reader".into(), ANY_NODE, rate, reader),

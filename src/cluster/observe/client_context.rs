@@ -32,6 +32,8 @@ pub struct LoadSettings {
     pub run_id: String,
     /// Whether they only start once `kubeadm init` has ended.
     pub waits_for_init: bool,
+    /// Whether the cluster's load balancer may choose API servers that do not exist yet, as kind's Envoy does.
+    pub retries_connections: bool,
     /// The first control plane, if etcd is external. The voters then do not show which nodes can call the API server.
     pub first_node_of_external_etcd: Option<String>,
 }
@@ -45,6 +47,7 @@ impl LoadSettings {
             value_size: usize::try_from(load.effective_value_size().bytes()).unwrap_or(usize::MAX),
             run_id: run_id.to_owned(),
             waits_for_init: false,
+            retries_connections: false,
             first_node_of_external_etcd: None,
         }
     }

@@ -17,8 +17,8 @@ use super::client_supervisor::{supervise_clients, track_voters};
 use super::data_hashes::{self, SharedNodes, publish_notice};
 use crate::agent_client::{Agent, AgentError};
 use crate::node::Node;
-use joinder_agent::{Call, CallResult};
-use joinder_model::event::{Event, MemberMilestone, NodeChange};
+use joinder_agent::{Call, CallResult, NodeSampling};
+use joinder_model::event::{Event, MemberMilestone, NodeChange, Notice};
 use joinder_model::state::{Bus, ClusterState};
 use joinder_system::clock::Stamp;
 use joinder_system::lock;
@@ -30,6 +30,8 @@ const SAMPLE_INTERVAL: Duration = Duration::from_millis(100);
 const FAST_SAMPLE_INTERVAL: Duration = Duration::from_millis(250);
 /// The same in any cluster while there is a learner or an unstarted member.
 const JOIN_SAMPLE_INTERVAL: Duration = Duration::from_millis(50);
+/// A job that is only watched must not be slower for it, so it gets this many times fewer samples than a fast cluster.
+const SPARSE_SAMPLE_FACTOR: u32 = 2;
 /// Time between two measurements of CPU, memory and metrics.
 const USAGE_INTERVAL: Duration = Duration::from_secs(1);
 /// Time between two comparisons of the members' data.
@@ -43,6 +45,7 @@ pub struct Observer {
     /// Commands delete their nodes without notice, so that is no surprise.
     warns_of_lost_nodes: bool,
     ignores_exits: bool,
+    is_sparse: bool,
     stop: CancellationToken,
     nodes: BTreeMap<String, ObservedNode>,
     /// The same nodes, for the tasks that compare their data and place the clients of the API server.
@@ -68,9 +71,10 @@ impl Observer {
         Self::start_with_interval(nodes, FAST_SAMPLE_INTERVAL, events)
     }
 
-    /// Starts without nodes. It takes as few samples as in a fast cluster, so that the commands are hardly slower.
-    pub(crate) fn start_for_watched_cluster(events: &Bus) -> Self {
+    /// Starts without nodes.
+    pub(crate) fn start_for_watched_cluster(is_enforced: bool, events: &Bus) -> Self {
         Self {
+            is_sparse: !is_enforced,
             warns_of_lost_nodes: false,
             ..Self::start_for_fast_cluster(&[], events)
         }
@@ -96,6 +100,7 @@ impl Observer {
             sample_interval,
             warns_of_lost_nodes: true,
             ignores_exits: false,
+            is_sparse: false,
             events: events.clone(),
             stop: CancellationToken::new(),
             nodes: BTreeMap::new(),
@@ -127,15 +132,25 @@ impl Observer {
         lock(&self.shared_nodes).insert(node.name.clone(), node.clone());
 
         if node.role.has_member() {
+            let factor = if self.is_sparse {
+                SPARSE_SAMPLE_FACTOR
+            } else {
+                1
+            };
             let sampler = Sampler::Member {
-                interval: self.sample_interval,
+                interval: self.sample_interval * factor,
+                joining_interval: JOIN_SAMPLE_INTERVAL * factor,
                 warns_if_lost: self.warns_of_lost_nodes,
             };
             self.spawn_sampler(sampler, node, &stop);
             self.spawn_clients_if_others_have_them(node, &stop);
         }
-        let ignores_exits = self.ignores_exits;
-        self.spawn_sampler(Sampler::Usage { ignores_exits }, node, &stop);
+        let sampler = Sampler::Usage(UsageOptions {
+            ignores_exits: self.ignores_exits,
+            is_sparse: self.is_sparse,
+            began: Stamp::now(),
+        });
+        self.spawn_sampler(sampler, node, &stop);
     }
 
     fn spawn_sampler(&mut self, sampler: Sampler, node: &Arc<Node>, stop: &CancellationToken) {
@@ -251,10 +266,18 @@ enum Sampler {
     /// The status and the member list of the node's etcd member.
     Member {
         interval: Duration,
+        joining_interval: Duration,
         warns_if_lost: bool,
     },
     /// CPU, memory, etcd's metrics, and notices from logs.
-    Usage { ignores_exits: bool },
+    Usage(UsageOptions),
+}
+
+#[derive(Clone, Copy)]
+struct UsageOptions {
+    ignores_exits: bool,
+    is_sparse: bool,
+    began: Stamp,
 }
 
 impl Sampler {
@@ -284,12 +307,12 @@ impl Sampler {
 
     async fn run(self, agent: &Agent, node: &Node, events: &Bus) -> Result<Infallible, AgentError> {
         match self {
-            Self::Member { interval, .. } => {
-                publish_member_samples(agent, node, interval, events).await
-            }
-            Self::Usage { ignores_exits } => {
-                publish_usage_samples(agent, node, ignores_exits, events).await
-            }
+            Self::Member {
+                interval,
+                joining_interval,
+                ..
+            } => publish_member_samples(agent, node, interval, joining_interval, events).await,
+            Self::Usage(options) => publish_usage_samples(agent, node, options, events).await,
         }
     }
 
@@ -327,12 +350,13 @@ async fn publish_member_samples(
     agent: &Agent,
     node: &Node,
     interval: Duration,
+    joining_interval: Duration,
     events: &Bus,
 ) -> Result<Infallible, AgentError> {
     let mut replies = agent.call(Call::SampleEtcd {
         etcd: node.etcd_access(),
         interval: stretch_for_slow_machine(interval),
-        joining_interval: stretch_for_slow_machine(JOIN_SAMPLE_INTERVAL),
+        joining_interval: stretch_for_slow_machine(joining_interval),
     });
 
     loop {
@@ -356,20 +380,31 @@ fn stretch_for_slow_machine(interval: Duration) -> Duration {
 async fn publish_usage_samples(
     agent: &Agent,
     node: &Node,
-    ignores_exits: bool,
+    options: UsageOptions,
     events: &Bus,
 ) -> Result<Infallible, AgentError> {
-    let mut replies = agent.call(Call::SampleNode {
+    let mut replies = agent.call(Call::SampleNode(NodeSampling {
         node: node.name.clone(),
         interval: USAGE_INTERVAL,
         log: node.etcd_log().map(str::to_owned),
-        ignores_exits,
-    });
+        ignores_exits: options.ignores_exits,
+        is_sparse: options.is_sparse,
+    }));
 
     loop {
         let reply = replies.next().await?;
-        publish_usage_reply(reply, node, events);
+        if !is_end_before(&reply, options.began) {
+            publish_usage_reply(reply, node, events);
+        }
     }
+}
+
+/// containerd keeps its events for the next listener, so it may report what has happened before the watch.
+fn is_end_before(reply: &CallResult, began: Stamp) -> bool {
+    matches!(reply, CallResult::Notice {
+        time,
+        notice: Notice::EtcdEnded { .. } | Notice::ContainerEnded { .. },
+    } if *time < began)
 }
 
 /// Publishes the readings or the notice in one reply of the agent's usage sampler; other replies are ignored.

@@ -15,7 +15,7 @@ use crate::observe::{LoadSettings, Observer, read_back_writes};
 use joinder_containers::engine::{Container, label};
 use joinder_model::event::upstream::kubeadm_args::REQUIRED_VERBOSITY;
 use joinder_model::event::{ClusterWatch, Event, Operation, WatchNotice};
-use joinder_model::state::{Bus, ClusterState};
+use joinder_model::state::{Bus, Case, RunState};
 use joinder_system::clock::Stamp;
 use joinder_system::secret::Redactor;
 use joinder_system::stop::Stop;
@@ -26,7 +26,7 @@ const READ_BACK_INTERVAL: Duration = Duration::from_secs(10);
 /// As long as `alive-at-end` waits in joinder's own clusters.
 const QUORUM_TIMEOUT: Duration = Duration::from_secs(30);
 /// Each member is sampled again within this time.
-const QUORUM_POLL_INTERVAL: Duration = Duration::from_millis(300);
+const QUORUM_POLL_INTERVAL: Duration = Duration::from_millis(600);
 
 pub struct WatchSettings<'a> {
     pub plan: &'a ClusterWatch,
@@ -39,6 +39,8 @@ pub struct WatchSettings<'a> {
 
 pub(super) struct WatchedCluster<'a> {
     name: String,
+    /// Whether it is older than the job.
+    pub(super) existed: bool,
     pub(super) settings: &'a WatchSettings<'a>,
     pub(super) events: &'a Bus,
     stop: &'a Stop,
@@ -54,17 +56,19 @@ pub(super) struct WatchedCluster<'a> {
 impl<'a> WatchedCluster<'a> {
     pub(super) fn new(
         name: String,
+        existed: bool,
         settings: &'a WatchSettings<'a>,
         events: &'a Bus,
         stop: &'a Stop,
     ) -> Self {
-        let mut observer = Observer::start_for_watched_cluster(events);
+        let mut observer = Observer::start_for_watched_cluster(settings.plan.is_enforced, events);
         if let Some(load) = &settings.load {
             observer.start_clients(load.clone());
         }
 
         Self {
             name,
+            existed,
             settings,
             events,
             stop,
@@ -111,6 +115,7 @@ impl<'a> WatchedCluster<'a> {
             cluster: self.name.clone(),
             image: first_node.image.clone(),
             kubernetes,
+            existed: self.existed,
         };
         publish_notice(self.events, notice);
 
@@ -173,10 +178,7 @@ impl<'a> WatchedCluster<'a> {
     async fn wait_for_quorum(&self) {
         while !self.nodes.borrow().is_empty() {
             sleep(QUORUM_POLL_INTERVAL).await;
-            if !self
-                .events
-                .read_state(|state| awaits_quorum(&state.cluster))
-            {
+            if !self.events.read_state(awaits_quorum) {
                 return;
             }
         }
@@ -205,8 +207,13 @@ impl<'a> WatchedCluster<'a> {
     }
 }
 
-fn awaits_quorum(state: &ClusterState) -> bool {
-    !state.voter_nodes().is_empty()
+/// After a failed command, no verdict changes the exit code, and a CI system that has cancelled the job will not wait.
+fn awaits_quorum(run: &RunState) -> bool {
+    let state = &run.cluster;
+    !run.current_case
+        .iter()
+        .any(Case::has_wrapped_command_failed)
+        && !state.voter_nodes().is_empty()
         && !state.do_samples_show_quorum()
         && !state.is_quorum_kept_down()
 }

@@ -18,6 +18,8 @@ follow_pod_logs() {
   shopt -s nullglob
   while true; do
     for file in /var/log/pods/kube-system_"$component"-*/"$component"/*.log; do
+      # Only the UID of a static pod has no dash.
+      [[ ${file%/*/*} =~ _[^_-]*$ ]] || continue
       [ -z "${is_followed[$file]:-}" ] || continue
       is_followed[$file]=yes
       echo opened >&2

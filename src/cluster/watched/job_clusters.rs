@@ -76,6 +76,12 @@ impl JobClusters {
             && (self.claims.borrow().contains_key(cluster) || self.has_created(container))
     }
 
+    /// Whether [`Self::owns`] may still change its answer.
+    pub(super) fn may_yet_claim(&self, container: &Container) -> bool {
+        let sightings = self.first_sightings.borrow();
+        (sightings.get(&container.id)).is_some_and(|first| first.elapsed() < CLAIM_LIFETIME)
+    }
+
     /// To be called after each container of a list was considered, with the time at which the list was requested.
     pub(super) fn drop_claims_older_than(&self, list_time: Instant) {
         let mut claims = self.claims.borrow_mut();
@@ -91,6 +97,11 @@ impl JobClusters {
         let pid = creator.and_then(|text| text.parse::<Owner>().ok()?.running_pid());
         pid.is_some_and(|pid| self.processes.borrow().includes(pid))
     }
+}
+
+/// `joinder run` creates its nodes for itself, unlike `joinder create cluster`.
+pub(super) fn is_judged_by_another_run(container: &Container) -> bool {
+    container.labels.contains_key(label::RUN) && !container.labels.contains_key(label::CREATOR)
 }
 
 /// A call that only looks at a cluster has `--filter label=…`, and so claims nothing.

@@ -26,13 +26,13 @@ pub struct LogQuery {
     pub texts: Vec<String>,
 }
 
-/// Only returns if no log can be followed any more.
-pub(super) async fn follow_logs(node: &Node, queries: &[LogQuery], events: &Bus) {
+/// Leaves out the lines before `since`. Only returns if no log can be followed any more.
+pub(super) async fn follow_logs(node: &Node, queries: &[LogQuery], since: Timestamp, events: &Bus) {
     let followers = queries.iter().map(|query| LogFollower {
         node,
         query,
         events,
-        since: Timestamp::UNIX_EPOCH,
+        since,
     });
     join_all(followers.map(LogFollower::follow_across_restarts)).await;
 }

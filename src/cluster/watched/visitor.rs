@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::stream::{self, StreamExt};
+use jiff::Timestamp;
 use thiserror::Error;
 use tokio::sync::mpsc;
 use tokio::time::sleep;
@@ -32,8 +33,8 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(30);
 const STATE_POLL_INTERVAL: Duration = Duration::from_millis(500);
 const PAUSE_POLL_INTERVAL: Duration = Duration::from_secs(1);
 const MAX_RECONNECT_ATTEMPTS: u32 = 20;
-/// While kubeadm's real binary is put aside, the script in its place needs the agent.
-const REMOVE_AGENT_SCRIPT: &str = "[ -e /kind/real ] || rm -f /kind/joinder";
+/// While kubeadm's real binary is put aside, the script in its place needs the agent, and so does another watch.
+const REMOVE_AGENT_SCRIPT: &str = "[ -e /kind/real ] || [ -e /run/joinder ] || rm -f /kind/joinder";
 
 #[derive(Debug, Error)]
 enum AttachError {
@@ -43,10 +44,25 @@ enum AttachError {
     OwnBinary(#[from] std::io::Error),
     #[error(transparent)]
     Engine(#[from] EngineError),
+    /// The usual advice is joinder's container image, in which a job would lack its tools.
+    #[error(
+        "the engine has another clock, as in Docker Desktop's virtual machine. The job, joinder and the engine must share one Linux: \
+         on Linux, use Docker Engine; elsewhere, run all three inside a virtual machine"
+    )]
+    OtherClock,
     #[error(transparent)]
-    Node(#[from] NodeError),
+    Node(NodeError),
     #[error(transparent)]
     Agent(#[from] AgentError),
+}
+
+impl From<NodeError> for AttachError {
+    fn from(error: NodeError) -> Self {
+        match error {
+            NodeError::Clock(_) => Self::OtherClock,
+            other => Self::Node(other),
+        }
+    }
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -81,12 +97,17 @@ pub(super) async fn visit_node(
         cluster,
         has_lost_agent: Cell::new(false),
     };
-    if visitor.is_external_etcd() {
+    if is_external_etcd(&visitor.container) {
         publish_notice(cluster.events, WatchNotice::ExternalEtcd);
     }
     if let Err(error) = visitor.attach_and_follow(role, leave).await {
         visitor.give_up(&error).await;
     }
+}
+
+pub(super) fn is_external_etcd(container: &Container) -> bool {
+    let membership = label::find_membership(&container.labels);
+    membership.is_some_and(|membership| membership.role == EXTERNAL_ETCD_ROLE)
 }
 
 impl Visitor<'_> {
@@ -113,9 +134,15 @@ impl Visitor<'_> {
             end.cancel();
             deletion
         };
+        let since = if self.cluster.existed {
+            Stamp::now().wall
+        } else {
+            Timestamp::UNIX_EPOCH
+        };
         let logs = follow_logs(
             &node,
             &self.cluster.settings.log_queries,
+            since,
             self.cluster.events,
         );
         let ((), _, deletion) = tokio::join!(
@@ -143,14 +170,9 @@ impl Visitor<'_> {
         Ok(Node::attach(identity, self.engine, CONNECT_TIMEOUT).await?)
     }
 
-    fn is_external_etcd(&self) -> bool {
-        let membership = label::find_membership(&self.container.labels);
-        membership.is_some_and(|membership| membership.role == EXTERNAL_ETCD_ROLE)
-    }
-
     /// The nodes that a joinder has created come with their agent.
     fn lacks_agent(&self) -> bool {
-        self.is_external_etcd() || !self.container.labels.contains_key(label::RUN)
+        is_external_etcd(&self.container) || !self.container.labels.contains_key(label::RUN)
     }
 
     async fn copy_agent_if_missing(&self) -> Result<(), AttachError> {
@@ -172,6 +194,7 @@ impl Visitor<'_> {
         let visit = Visit {
             kubeadm_files,
             removes_agent: self.lacks_agent(),
+            yields_to_other_watch: self.cluster.existed,
         };
         Call::VisitNode { visit }
     }

@@ -1,4 +1,4 @@
-//! Finds the new containers of a job's clusters, and has each node visited.
+//! Finds the containers of a job's clusters, and has each node visited.
 
 use std::collections::BTreeSet;
 use std::rc::Rc;
@@ -10,34 +10,38 @@ use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 
 use super::cluster::{WatchSettings, WatchedCluster};
-use super::job_clusters::{JobClusters, NodeStart};
+use super::job_clusters::{JobClusters, NodeStart, is_judged_by_another_run};
 use super::notices::publish_notice;
-use super::visitor::visit_node;
+use super::visitor::{is_external_etcd, visit_node};
 use crate::inventory::EXTERNAL_ETCD_ROLE;
 use crate::node::Role;
 use joinder_containers::engine::label::{self, Membership};
-use joinder_containers::engine::{Container, ContainerEngine, EngineError};
+use joinder_containers::engine::{Container, ContainerEngine, EngineError, EngineErrorKind};
 use joinder_model::event::WatchNotice;
-use joinder_model::state::Bus;
+use joinder_model::state::{Bus, RunState};
 use joinder_system::process::JobProcesses;
 use joinder_system::stop::Stop;
 
 /// kind runs kubeadm a few seconds after it has started a node.
 const SEARCH_INTERVAL: Duration = Duration::from_millis(250);
+/// Once a cluster has its nodes, more rarely come. A job's claim on them lasts longer than this.
+const LATER_SEARCH_INTERVAL: Duration = Duration::from_secs(1);
+const FIRST_SAMPLE_POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 pub struct ClusterWatcher<'a> {
     settings: &'a WatchSettings<'a>,
     engine: &'a Arc<dyn ContainerEngine>,
     events: &'a Bus,
     job: Rc<JobClusters>,
-    /// The containers that are older than the watch, or have been found already.
+    /// The nodes of the named cluster that are older than the watch.
+    existing_nodes: Vec<Container>,
+    /// The other containers that are older than the watch, and those that have been found already.
     known_ids: BTreeSet<String>,
     ids_being_visited: BTreeSet<String>,
     /// The cluster whose nodes are being visited.
     current_cluster: Option<String>,
     /// The job's clusters that began during the current one or an earlier one, for as long as they exist.
     overlapping_clusters: BTreeSet<String>,
-    last_list_error: Option<EngineError>,
 }
 
 struct NewNode {
@@ -46,39 +50,103 @@ struct NewNode {
 }
 
 impl<'a> ClusterWatcher<'a> {
-    /// Must be called before the first command, because the containers that exist now are left alone.
+    /// Must be called before the first command. Of the clusters that exist now, only a named one is watched.
     pub async fn new(
         settings: &'a WatchSettings<'a>,
         processes: JobProcesses,
         engine: &'a Arc<dyn ContainerEngine>,
         events: &'a Bus,
     ) -> Result<Self, EngineError> {
-        let existing = engine.list_containers(&[]).await?;
-        Ok(Self {
+        let mut watcher = Self {
             settings,
             engine,
             events,
             job: Rc::new(JobClusters::new(settings.plan.cluster.clone(), processes)),
-            known_ids: existing.into_iter().map(|container| container.id).collect(),
+            existing_nodes: Vec::new(),
+            known_ids: BTreeSet::new(),
             ids_being_visited: BTreeSet::new(),
             current_cluster: None,
             overlapping_clusters: BTreeSet::new(),
-            last_list_error: None,
-        })
+        };
+
+        match engine.list_containers(&[]).await {
+            Ok(containers) => containers
+                .into_iter()
+                .for_each(|it| watcher.note_existing(it)),
+            // The job may start it.
+            Err(error) if error.has_kind(EngineErrorKind::Unreachable) => {}
+            Err(error) => return Err(error),
+        }
+        Ok(watcher)
+    }
+
+    fn note_existing(&mut self, container: Container) {
+        let Some((cluster, _role)) = find_cluster_and_role(&container) else {
+            return;
+        };
+        if self.settings.plan.cluster.as_deref() == Some(cluster) {
+            self.existing_nodes.push(container);
+        } else {
+            self.skip(&container, cluster, true);
+        }
+    }
+
+    /// Leaves a container alone for good, and says so unless its cluster is known not to be the job's.
+    fn skip(&mut self, container: &Container, cluster: &str, existed: bool) {
+        self.known_ids.insert(container.id.clone());
+        if self.settings.plan.cluster.is_none()
+            && container.is_running()
+            && !is_judged_by_another_run(container)
+        {
+            let cluster = cluster.to_owned();
+            publish_notice(self.events, WatchNotice::Skipped { cluster, existed });
+        }
+    }
+
+    /// The job has ended before it was clear whose they are.
+    async fn skip_latest_nodes(&mut self) {
+        for container in self.engine.list_containers(&[]).await.unwrap_or_default() {
+            if !self.known_ids.contains(&container.id)
+                && let Some((cluster, _role)) = find_cluster_and_role(&container)
+            {
+                self.skip(&container, cluster, false);
+            }
+        }
+    }
+
+    /// Completes once [`Self::watch_until`] has sampled the nodes that are older than the watch, or has failed to.
+    pub fn wait_for_existing_nodes(&self) -> impl Future<Output = ()> + use<'a> {
+        let events = self.events;
+        let running = self.existing_nodes.iter().filter(|node| node.is_running());
+        let names: Vec<String> = running.map(|node| node.name.clone()).collect();
+
+        async move {
+            while !events.read_state(|run| has_sampled_or_failed(run, &names)) {
+                sleep(FIRST_SAMPLE_POLL_INTERVAL).await;
+            }
+        }
     }
 
     /// Watches one cluster after the other until `end` is cancelled, and then leaves the nodes.
-    pub async fn watch_until(mut self, end: &CancellationToken, engine_address: &str, stop: &Stop) {
+    pub async fn watch_until(mut self, end: &CancellationToken, stop: &Stop) {
         let job = self.job.clone();
         let has_attached = tokio::select! {
             has_attached = self.watch_clusters(end, stop) => has_attached,
             never = job.follow_processes() => never,
         };
-
-        if !has_attached {
-            let reason = self.explain_missing_cluster(engine_address);
-            publish_notice(self.events, WatchNotice::Failed { reason });
+        if has_attached {
+            return;
         }
+
+        self.skip_latest_nodes().await;
+        let reason = match self.engine.info().await {
+            Ok(engine) => self.explain_missing_cluster(&engine.address),
+            Err(error) => {
+                publish_notice(self.events, WatchNotice::NoEngine);
+                error.to_string().replace('\n', "; ")
+            }
+        };
+        publish_notice(self.events, WatchNotice::Failed { reason });
     }
 
     /// Returns whether joinder has attached to any node.
@@ -86,7 +154,10 @@ impl<'a> ClusterWatcher<'a> {
         let mut has_attached = false;
         while let Some(first_nodes) = end.run_until_cancelled(self.wait_for_new_nodes(None)).await {
             let name = self.current_cluster.clone().unwrap_or_default();
-            let cluster = WatchedCluster::new(name, self.settings, self.events, stop);
+            let existed = first_nodes
+                .iter()
+                .any(|node| self.has_existed(&node.container));
+            let cluster = WatchedCluster::new(name, existed, self.settings, self.events, stop);
             tokio::select! {
                 () = self.visit_nodes(first_nodes, &cluster, end) => {}
                 () = cluster.read_back_writes_regularly() => {}
@@ -99,10 +170,13 @@ impl<'a> ClusterWatcher<'a> {
         has_attached
     }
 
+    fn has_existed(&self, container: &Container) -> bool {
+        self.existing_nodes
+            .iter()
+            .any(|node| node.id == container.id)
+    }
+
     fn explain_missing_cluster(&self, engine: &str) -> String {
-        if let Some(error) = &self.last_list_error {
-            return format!("the engine at {engine} has stopped responding: {error}");
-        }
         match (&self.settings.plan.cluster, self.job.last_start()) {
             (Some(name), Some(NodeStart { cluster, .. })) if *name != cluster => {
                 format!(
@@ -113,9 +187,7 @@ impl<'a> ClusterWatcher<'a> {
                 "the job has called {client} to create the cluster {cluster:?}, but no node of it ran on the engine at {engine}; if the job uses a different engine, set DOCKER_HOST to its socket"
             ),
             (Some(name), None) => {
-                format!(
-                    "no new node of a cluster named {name:?} has appeared on the engine at {engine}"
-                )
+                format!("no node of a cluster named {name:?} has run on the engine at {engine}")
             }
             (None, None) if self.settings.plan.requires_cluster() => format!(
                 "no process of the job has created a cluster on the engine at {engine}; if a container or a daemon does that for the job, pass the cluster's name with --name. A `joinder run` inside the job judges its clusters itself, and needs no wrapping"
@@ -158,9 +230,18 @@ impl<'a> ClusterWatcher<'a> {
 
     async fn wait_for_new_nodes(&mut self, cluster: Option<&WatchedCluster<'_>>) -> Vec<NewNode> {
         loop {
-            sleep(SEARCH_INTERVAL).await;
+            let is_settled = self
+                .events
+                .read_state(|run| cluster.is_some() && !run.cluster.members.is_empty());
+            sleep(if is_settled {
+                LATER_SEARCH_INTERVAL
+            } else {
+                SEARCH_INTERVAL
+            })
+            .await;
             let list_time = Instant::now();
-            let Some(containers) = self.list_containers().await else {
+            // A command may start or restart the engine.
+            let Ok(containers) = self.engine.list_containers(&[]).await else {
                 continue;
             };
             // A new node may have the name of a deleted one, or begin another cluster, so deletions come first.
@@ -182,15 +263,6 @@ impl<'a> ClusterWatcher<'a> {
         }
     }
 
-    /// A command may restart the engine, so an error ends nothing.
-    async fn list_containers(&mut self) -> Option<Vec<Container>> {
-        self.last_list_error = None;
-        let result = self.engine.list_containers(&[]).await;
-        result
-            .map_err(|error| self.last_list_error = Some(error))
-            .ok()
-    }
-
     fn forget_deleted_overlaps(&mut self, containers: &[Container]) {
         self.overlapping_clusters.retain(|name| {
             let mut memberships = containers
@@ -205,12 +277,11 @@ impl<'a> ClusterWatcher<'a> {
         container: Container,
         has_cluster_begun: bool,
     ) -> Option<NewNode> {
-        let Membership { cluster, role } = label::find_membership(&container.labels)?;
-        let role = match role {
-            // The record of a cluster begins with a node of Kubernetes, which tells its image and version.
-            EXTERNAL_ETCD_ROLE => has_cluster_begun.then_some(Role::Etcd)?,
-            name => Role::from_name(name)?,
-        };
+        let (cluster, role) = find_cluster_and_role(&container)?;
+        // The record of a cluster begins with a node of Kubernetes, which tells its image and version.
+        if is_external_etcd(&container) && !has_cluster_begun {
+            return None;
+        }
         let is_new = container.is_running() && !self.known_ids.contains(&container.id);
         if !is_new || !self.adopt_cluster(&container, cluster) {
             return None;
@@ -226,7 +297,13 @@ impl<'a> ClusterWatcher<'a> {
         if self.current_cluster.as_deref() == Some(cluster) {
             return true;
         }
-        if self.overlapping_clusters.contains(cluster) || !self.job.owns(container, cluster) {
+        if self.overlapping_clusters.contains(cluster) {
+            return false;
+        }
+        if !self.job.owns(container, cluster) {
+            if !self.job.may_yet_claim(container) {
+                self.skip(container, cluster, false);
+            }
             return false;
         }
 
@@ -239,4 +316,25 @@ impl<'a> ClusterWatcher<'a> {
         self.current_cluster = Some(cluster);
         true
     }
+}
+
+/// `None` unless it is a node.
+fn find_cluster_and_role(container: &Container) -> Option<(&str, Role)> {
+    let Membership { cluster, role } = label::find_membership(&container.labels)?;
+    match role {
+        EXTERNAL_ETCD_ROLE => Some((cluster, Role::Etcd)),
+        name => Some((cluster, Role::from_name(name)?)),
+    }
+}
+
+fn has_sampled_or_failed(run: &RunState, nodes: &[String]) -> bool {
+    let is_sampled = |name: &String| {
+        let node = run.cluster.nodes.get(name);
+        node.is_some_and(|node| !node.has_member || run.cluster.last_sample(name).is_some())
+    };
+    let watch = run
+        .current_case
+        .as_ref()
+        .and_then(|case| case.watch.as_ref());
+    nodes.iter().all(is_sampled) || watch.is_some_and(|watch| watch.failure.is_some())
 }

@@ -5,23 +5,15 @@ use std::time::Duration;
 
 use crate::runner::ConnectedEngine;
 use joinder_cluster::Cluster;
-use joinder_containers::engine::docker::DockerEngine;
-use joinder_containers::engine::timeouts::{QUERY_TIMEOUT, TimeoutEngine, call_with_timeout};
-use joinder_containers::engine::{ContainerEngine, EngineError};
+use joinder_containers::engine::timeouts::TimeoutEngine;
+use joinder_containers::engine::{ContainerEngine, EngineError, EngineErrorKind};
 
 /// Time limit for finding a cluster's nodes and connecting to their agents.
 const ATTACH_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Connects to the container engine. Connecting has a time limit, and so has every call through the returned client.
 pub(super) async fn connect_runtime() -> Result<Arc<dyn ContainerEngine>, EngineError> {
-    let docker = call_with_timeout(
-        QUERY_TIMEOUT,
-        "reach",
-        "the container engine",
-        DockerEngine::connect(),
-    )
-    .await?;
-    Ok(Arc::new(TimeoutEngine::new(Arc::new(docker))))
+    Ok(Arc::new(TimeoutEngine::connect().await?))
 }
 
 /// Connects to the engine, and asks it for its description.
@@ -29,6 +21,11 @@ pub(super) async fn connect_engine() -> Result<ConnectedEngine, EngineError> {
     let runtime = connect_runtime().await?;
     let info = runtime.info().await?;
     Ok(ConnectedEngine::new(runtime, info))
+}
+
+pub(super) fn is_engine_absent(error: &anyhow::Error) -> bool {
+    let error = error.downcast_ref::<EngineError>();
+    error.is_some_and(|error| error.has_kind(EngineErrorKind::Unreachable))
 }
 
 pub(super) async fn attach_cluster(

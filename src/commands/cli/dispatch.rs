@@ -22,7 +22,7 @@ use super::{
 use joinder_agent::kubeadm_watch::SHIM_SUBCOMMAND;
 use joinder_cluster::ServerAddress;
 use joinder_report::sanitize_for_output;
-use joinder_system::secret;
+use joinder_system::{process, secret};
 
 /// The threads of the async runtime. joinder mostly waits for other programs, which need the cores more.
 const WORKER_THREADS: usize = 2;
@@ -37,6 +37,9 @@ pub fn main() -> Exit {
     exit_on_panic();
     let invoked_as = InvokedAs::detect();
     let words: Vec<OsString> = std::env::args_os().collect();
+    if words == [process::WITNESS_NAME] {
+        return process::serve_as_witness().map_or(Exit::Unexpected, |()| Exit::Passed);
+    }
     // Building the parser would delay each watched kubeadm.
     if let [_, subcommand, real_kubeadm, args @ ..] = words.as_slice()
         && subcommand == SHIM_SUBCOMMAND

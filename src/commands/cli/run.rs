@@ -8,6 +8,7 @@ use anyhow::anyhow;
 use serde_json::{Value, json};
 
 use super::args::{RunArgs, inconclusive_policy};
+use super::connect::is_engine_absent;
 use super::frontend::CliFrontend;
 use super::ignored_flags::{UsedOptions, check_flags_have_effect, warn_of_flags_without_effect};
 use super::kinder::workflow_output::{self, KinderConsole};
@@ -142,7 +143,11 @@ pub(super) async fn run(given: &RunArgs, style: OutputStyle) -> CommandResult {
         placement,
         cases,
         earlier_run,
-        signals: Signals::listen(),
+        signals: if args.command.is_empty() {
+            Signals::listen()
+        } else {
+            Signals::default()
+        },
     };
     let result = match job_request {
         Some(request) => command.execute_on_pods(request).await,
@@ -611,7 +616,12 @@ impl RunCommand<'_> {
             frontend: &CliFrontend,
             repeat_command: &|case| self.repeat_command(case),
         };
-        let ended_run = run_cases(&run).await?;
+        let ended_run = tokio::select! {
+            biased;
+            never = wrapped_command::listen_for_signals_after_command(&events, &self.signals),
+                if !self.args.command.is_empty() => never,
+            ended_run = run_cases(&run) => ended_run?,
+        };
 
         // A case that could not be set up, for example for lack of an image, ends the run, but the reports are still completed.
         let setup_failure = ended_run.setup_error.map(Failure::from);
@@ -685,22 +695,26 @@ impl RunCommand<'_> {
         }
     }
 
-    /// Workflows in kinder's language only run commands, which connect by themselves. They need the engine to enforce invariants, and do
-    /// without it if they only watch a cluster.
+    /// `None` if the cases can start without the engine. A job may start that itself, and workflows in kinder's language only need it to
+    /// enforce invariants.
     async fn connect_if_needed(
         &self,
         schedule: &[ScheduledCase],
     ) -> anyhow::Result<Option<ConnectedEngine>> {
+        let mut plans = schedule.iter().map(|case| &case.plan);
+        let connection = connect_engine_unless_stopped(&self.signals);
+
         let needs_engine = self.options.cluster.enforcement.is_on()
-            || schedule.iter().any(|case| !is_kinder_workflow(&case.plan));
+            || plans.clone().any(|plan| !is_kinder_workflow(plan));
         if needs_engine {
-            Ok(Some(connect_engine_unless_stopped(&self.signals).await?))
-        } else if schedule.iter().any(|case| case.plan.watch.is_some()) {
-            let connection = timeout(
-                OPTIONAL_ENGINE_TIMEOUT,
-                connect_engine_unless_stopped(&self.signals),
-            );
-            Ok(connection.await.ok().and_then(Result::ok))
+            let can_wait = plans.all(|plan| plan.watch.is_some() || is_kinder_workflow(plan));
+            match connection.await {
+                Err(error) if can_wait && is_engine_absent(&error) => Ok(None),
+                result => result.map(Some),
+            }
+        } else if plans.any(|plan| plan.watch.is_some()) {
+            let result = timeout(OPTIONAL_ENGINE_TIMEOUT, connection).await;
+            Ok(result.ok().and_then(Result::ok))
         } else {
             Ok(None)
         }

@@ -1,6 +1,6 @@
 //! Lets signals stop a command, and decide its exit code.
 
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 
 use tokio::sync::watch;
 use tokio::task::JoinSet;
@@ -9,38 +9,38 @@ use super::connect::connect_engine;
 use super::{CommandResult, EnvironmentError, Exit, Failure};
 use crate::runner::ConnectedEngine;
 use joinder_containers::engine::ContainerEngine;
+use joinder_system::lock;
 use joinder_system::signal::{CaughtSignal, SignalHandlers};
 use joinder_system::stop::Stop;
 
+/// The default does not listen yet.
+#[derive(Default)]
 pub(super) struct Signals {
     /// The first signal cancels `soft`, which ends the work. The second cancels `hard`, which ends the clean-up too.
     pub(super) stop: Stop,
-    first_signal: watch::Receiver<Option<CaughtSignal>>,
+    first_signal: watch::Sender<Option<CaughtSignal>>,
     /// Listens until this is dropped.
-    _listener: JoinSet<()>,
+    listener: Mutex<JoinSet<()>>,
 }
 
 impl Signals {
     /// Starts handling SIGINT and SIGTERM in the background: the first one asks the command to stop and clean up, the second one
     /// ends the clean-up too.
     pub(super) fn listen() -> Self {
-        let stop = Stop::new();
-        let (sender, first_signal) = watch::channel(None);
+        let signals = Self::default();
+        signals.start_listening();
+        signals
+    }
 
-        let mut listener = JoinSet::new();
+    pub(super) fn start_listening(&self) {
         match SignalHandlers::install() {
             Ok(handlers) => {
-                listener.spawn(handlers.listen(stop.clone(), sender));
+                let listen = handlers.listen(self.stop.clone(), self.first_signal.clone());
+                lock(&self.listener).spawn(listen);
             }
             // Ctrl-C would leave containers behind.
-            Err(error) => stop
-                .abort
+            Err(error) => (self.stop.abort)
                 .request(&EnvironmentError(format!("cannot handle signals: {error}"))),
-        }
-        Self {
-            stop,
-            first_signal,
-            _listener: listener,
         }
     }
 

@@ -2,9 +2,11 @@
 
 use std::path::PathBuf;
 
+use super::signals::Signals;
 use super::{Exit, Failure, UsageError};
 use crate::runner::{ClusterOptions, LoadError, pass_offline_to_commands};
-use joinder_model::state::RunState;
+use joinder_model::event::{Event, WatchNotice};
+use joinder_model::state::{Bus, RunState};
 use joinder_system::env;
 use joinder_system::shell::quoted;
 use joinder_tasks::plan::{Plan, PlanOptions, plan_wrapped_command};
@@ -32,6 +34,22 @@ pub(super) fn plan(program: &str, args: &[String], options: &PlanOptions) -> Res
 /// The job keeps its `$ARTIFACTS` to itself.
 pub(super) fn find_folder_in_job_artifacts() -> Option<PathBuf> {
     Some(PathBuf::from(env::var("ARTIFACTS")?).join("joinder"))
+}
+
+/// While the command runs, signals are meant for it, and it may well go on after one. Never returns.
+pub(super) async fn listen_for_signals_after_command(events: &Bus, signals: &Signals) -> ! {
+    let mut records = events.subscribe();
+    while let Some(record) = records.recv().await {
+        if let Event::Watched {
+            notice: WatchNotice::CommandEnded { .. },
+        } = record.event
+        {
+            break;
+        }
+    }
+    drop(records);
+    signals.start_listening();
+    std::future::pending().await
 }
 
 /// The exit code of the wrapped command, if it has failed.

@@ -77,7 +77,7 @@ async fn run_and_clean_up(sequence: TaskSequence<'_>, context: &mut CaseContext)
     let stop = sequence.run_stop;
     let watch = WatchContext {
         plan: sequence.plan,
-        engine: Some(&context.engine.clone()),
+        engine: &context.engine.clone(),
         run_id: &context.run_id.clone(),
         events: &context.events.clone(),
         stop,

@@ -17,6 +17,7 @@ use joinder_cluster::kubeadm::overrides::KubeadmOverrides;
 use joinder_cluster::node::{FileOverrides, find_netem_problem};
 use joinder_cluster::{ClusterImages, CreateError, ExistingCluster};
 use joinder_containers::engine::label::{self, Lifetime};
+use joinder_containers::engine::timeouts::TimeoutEngine;
 use joinder_containers::engine::{Container, ContainerEngine, EngineInfo};
 use joinder_containers::image::ImageProvider;
 use joinder_model::event::upstream::kubeadm::warn_of_untested_version;
@@ -54,6 +55,11 @@ impl ConnectedEngine {
             running_cases: AtomicUsize::new(0),
             version_warnings: Mutex::default(),
         }
+    }
+
+    /// For cases that create no nodes, whose commands may start the engine.
+    pub(super) fn not_running_yet() -> Self {
+        Self::new(Arc::new(TimeoutEngine::default()), EngineInfo::default())
     }
 
     /// Runs the `work` of a case, and counts the other clusters that use the engine before and after it. The higher

@@ -48,7 +48,7 @@ pub(crate) enum RunError {
 pub(crate) struct Run<'a> {
     pub(crate) id: &'a str,
     pub(crate) options: &'a RunOptions,
-    /// Workflows in kinder's language also run without it.
+    /// `None` if no case creates nodes, and the engine does not run yet or is not needed.
     pub(crate) engine: Option<&'a ConnectedEngine>,
     pub(crate) events: &'a Bus,
     pub(crate) stop: &'a Stop,
@@ -328,13 +328,13 @@ impl Run<'_> {
         case: &ScheduledCase,
         folder: &RunFolder,
     ) -> Result<CaseResult, SetupError> {
-        // The engine is only missing if all workflows of the run are kinder's.
-        if !is_kinder_workflow(&case.plan)
-            && let Some(engine) = self.engine
-        {
-            return self.run_joinder_workflow(case, folder, engine).await;
+        let later_engine = ConnectedEngine::not_running_yet();
+        let engine = self.engine.unwrap_or(&later_engine);
+        if is_kinder_workflow(&case.plan) {
+            Ok(self.run_kinder_workflow(case, folder, engine).await)
+        } else {
+            self.run_joinder_workflow(case, folder, engine).await
         }
-        Ok(self.run_kinder_workflow(case, folder).await)
     }
 
     /// Sets up and runs a case in joinder's own language (version 2), between the events of its
@@ -390,12 +390,17 @@ impl Run<'_> {
         Ok(result)
     }
 
-    async fn run_kinder_workflow(&self, case: &ScheduledCase, folder: &RunFolder) -> CaseResult {
+    async fn run_kinder_workflow(
+        &self,
+        case: &ScheduledCase,
+        folder: &RunFolder,
+        engine: &ConnectedEngine,
+    ) -> CaseResult {
         let _case_folder = folder.claim_for_case(case);
         let started = self.start_case(case, folder, &ClusterImages::default());
         let context = WatchContext {
             plan: &case.plan,
-            engine: self.engine.map(|engine| &engine.runtime),
+            engine: &engine.runtime,
             run_id: self.id,
             events: self.events,
             stop: self.stop,

@@ -23,8 +23,6 @@ const LEAVE_TIMEOUT: Duration = Duration::from_mins(1);
 
 #[derive(Debug, thiserror::Error)]
 enum StartError {
-    #[error("the container engine cannot be reached; `joinder doctor` says why")]
-    NoEngine,
     #[error("the joinder that has started this one watches the cluster")]
     LeftToOuterRun,
     #[error("the container engine does not respond")]
@@ -37,8 +35,7 @@ enum StartError {
 
 pub(super) struct WatchContext<'a> {
     pub(super) plan: &'a Plan,
-    /// `None` if it could not be reached.
-    pub(super) engine: Option<&'a Arc<dyn ContainerEngine>>,
+    pub(super) engine: &'a Arc<dyn ContainerEngine>,
     pub(super) run_id: &'a str,
     pub(super) events: &'a Bus,
     pub(super) stop: &'a Stop,
@@ -46,8 +43,6 @@ pub(super) struct WatchContext<'a> {
 
 struct StartedWatch<'a> {
     watcher: ClusterWatcher<'a>,
-    engine: &'a dyn ContainerEngine,
-    engine_address: String,
     job_variable: (String, String),
 }
 
@@ -72,10 +67,9 @@ impl WatchContext<'_> {
             }
         };
 
-        let engine = watch.engine;
         let tasks = run_tasks(Some(watch.job_variable.clone()));
         let work = Box::pin(self.run_with_watch(watch, tasks));
-        record_starvation_during(self.events, engine, work).await
+        record_starvation_during(self.events, self.engine.as_ref(), work).await
     }
 
     fn choose_settings<'p>(&self, plan: &'p ClusterWatch) -> WatchSettings<'p> {
@@ -89,7 +83,10 @@ impl WatchContext<'_> {
 
         WatchSettings {
             plan,
-            load: has_clients.then(|| LoadSettings::new(self.plan.load, self.run_id)),
+            load: has_clients.then(|| LoadSettings {
+                retries_connections: true,
+                ..LoadSettings::new(self.plan.load, self.run_id)
+            }),
             log_queries: self.plan.log_queries(),
             is_offline: is_offline || self.plan.cluster.is_offline(),
         }
@@ -107,13 +104,10 @@ impl WatchContext<'_> {
             return Err(StartError::LeftToOuterRun);
         }
 
-        let engine = self.engine.ok_or(StartError::NoEngine)?;
         let processes = JobProcesses::new()?;
         Ok(StartedWatch {
-            engine: engine.as_ref(),
-            engine_address: engine.info().await?.address,
             job_variable: processes.variable(),
-            watcher: ClusterWatcher::new(settings, processes, engine, self.events).await?,
+            watcher: ClusterWatcher::new(settings, processes, self.engine, self.events).await?,
         })
     }
 
@@ -123,7 +117,12 @@ impl WatchContext<'_> {
         tasks: impl Future<Output = T>,
     ) -> T {
         let end = CancellationToken::new();
-        let watch = (started.watcher).watch_until(&end, &started.engine_address, self.stop);
+        let first_samples = started.watcher.wait_for_existing_nodes();
+        let tasks = async {
+            let _ = timeout(START_TIMEOUT, first_samples).await;
+            tasks.await
+        };
+        let watch = started.watcher.watch_until(&end, self.stop);
         tokio::pin!(watch, tasks);
 
         let result = tokio::select! {

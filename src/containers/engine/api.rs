@@ -21,7 +21,7 @@ use super::label::Labels;
 pub use joinder_system::process::Pipe;
 
 /// The engine's description of itself.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct EngineInfo {
     /// Name and version, `Docker 20.10.24`.
     pub name: String,

@@ -7,12 +7,14 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use async_trait::async_trait;
+use tokio::sync::OnceCell;
 
 use super::api::{
     Container, ContainerEngine, ContainerSpec, EngineInfo, Exec, Image, Network, NetworkSpec,
     PullProgress, Volume,
 };
 use super::archive::Tar;
+use super::docker::DockerEngine;
 use super::error::{EngineError, EngineErrorKind, Result};
 use super::label::Labels;
 use joinder_system::clock::human_duration;
@@ -48,9 +50,10 @@ fn timeout_error(limit: Duration) -> EngineError {
     EngineError::new(EngineErrorKind::TimedOut, message)
 }
 
-/// Adds a timeout to each call of another engine.
+/// Adds a timeout to each call of another engine. By default, each call tries to connect to Docker until one has succeeded.
+#[derive(Default)]
 pub struct TimeoutEngine {
-    inner: Arc<dyn ContainerEngine>,
+    inner: OnceCell<Arc<dyn ContainerEngine>>,
     /// Number of calls that create something and have no answer, or no answer yet.
     unanswered_creations: AtomicUsize,
 }
@@ -58,9 +61,25 @@ pub struct TimeoutEngine {
 impl TimeoutEngine {
     pub fn new(inner: Arc<dyn ContainerEngine>) -> Self {
         Self {
-            inner,
-            unanswered_creations: AtomicUsize::new(0),
+            inner: inner.into(),
+            ..Self::default()
         }
+    }
+
+    pub async fn connect() -> Result<Self> {
+        let engine = Self::default();
+        engine.inner().await?;
+        Ok(engine)
+    }
+
+    async fn inner(&self) -> Result<&Arc<dyn ContainerEngine>> {
+        let connect = || async {
+            let call = Box::pin(DockerEngine::connect());
+            let docker = call_with_timeout(QUERY_TIMEOUT, "reach", "the container engine", call);
+            let engine: Arc<dyn ContainerEngine> = Arc::new(docker.await?);
+            Ok(engine)
+        };
+        self.inner.get_or_try_init(connect).await
     }
 
     /// Makes a call that creates something, and counts it in `unanswered_creations` until the engine answers. If the call times out
@@ -91,12 +110,12 @@ impl ContainerEngine for TimeoutEngine {
     }
 
     async fn info(&self) -> Result<EngineInfo> {
-        let call = self.inner.info();
+        let call = self.inner().await?.info();
         call_with_timeout(QUERY_TIMEOUT, "reach", "the container engine", call).await
     }
 
     async fn list_containers(&self, labels: &[String]) -> Result<Vec<Container>> {
-        let call = self.inner.list_containers(labels);
+        let call = self.inner().await?.list_containers(labels);
         call_with_timeout(
             QUERY_TIMEOUT,
             "list containers with",
@@ -107,53 +126,53 @@ impl ContainerEngine for TimeoutEngine {
     }
 
     async fn inspect_container(&self, name: &str) -> Result<Container> {
-        let call = self.inner.inspect_container(name);
+        let call = self.inner().await?.inspect_container(name);
         call_with_timeout(QUERY_TIMEOUT, "inspect container", name, call).await
     }
 
     async fn create_container(&self, spec: &ContainerSpec) -> Result<()> {
-        let call = self.inner.create_container(spec);
+        let call = self.inner().await?.create_container(spec);
         self.track_creation("create container", &spec.name, call)
             .await
     }
 
     async fn start_container(&self, name: &str) -> Result<()> {
-        let call = self.inner.start_container(name);
+        let call = self.inner().await?.start_container(name);
         call_with_timeout(LIFECYCLE_TIMEOUT, "start container", name, call).await
     }
 
     async fn signal_container(&self, name: &str, signal: &str) -> Result<()> {
-        let call = self.inner.signal_container(name, signal);
+        let call = self.inner().await?.signal_container(name, signal);
         call_with_timeout(QUERY_TIMEOUT, "signal container", name, call).await
     }
 
     async fn stop_container(&self, name: &str, grace: Duration) -> Result<()> {
-        let call = self.inner.stop_container(name, grace);
+        let call = self.inner().await?.stop_container(name, grace);
         call_with_timeout(LIFECYCLE_TIMEOUT + grace, "stop container", name, call).await
     }
 
     async fn pause_container(&self, name: &str) -> Result<()> {
-        let call = self.inner.pause_container(name);
+        let call = self.inner().await?.pause_container(name);
         call_with_timeout(QUERY_TIMEOUT, "pause container", name, call).await
     }
 
     async fn resume_container(&self, name: &str) -> Result<()> {
-        let call = self.inner.resume_container(name);
+        let call = self.inner().await?.resume_container(name);
         call_with_timeout(QUERY_TIMEOUT, "resume container", name, call).await
     }
 
     async fn remove_container(&self, name: &str) -> Result<()> {
-        let call = self.inner.remove_container(name);
+        let call = self.inner().await?.remove_container(name);
         call_with_timeout(LIFECYCLE_TIMEOUT, "remove container", name, call).await
     }
 
     async fn container_logs(&self, name: &str, lines: usize) -> Result<String> {
-        let call = self.inner.container_logs(name, lines);
+        let call = self.inner().await?.container_logs(name, lines);
         call_with_timeout(QUERY_TIMEOUT, "read the log of container", name, call).await
     }
 
     async fn upload_archive(&self, name: &str, tar: Tar) -> Result<()> {
-        let call = self.inner.upload_archive(name, tar);
+        let call = self.inner().await?.upload_archive(name, tar);
         call_with_timeout(TRANSFER_TIMEOUT, "write files into container", name, call).await
     }
 
@@ -163,74 +182,74 @@ impl ContainerEngine for TimeoutEngine {
         path: &str,
         writer: &mut (dyn Write + Send),
     ) -> Result<()> {
-        let call = self.inner.download_archive(name, path, writer);
+        let call = self.inner().await?.download_archive(name, path, writer);
         call_with_timeout(TRANSFER_TIMEOUT, "read files from container", name, call).await
     }
 
     async fn exec(&self, name: &str, argv: &[String]) -> Result<Exec> {
-        let call = self.inner.exec(name, argv);
+        let call = self.inner().await?.exec(name, argv);
         call_with_timeout(QUERY_TIMEOUT, "run a command in container", name, call).await
     }
 
     async fn exec_exit_code(&self, id: &str) -> Result<Option<i64>> {
-        let call = self.inner.exec_exit_code(id);
+        let call = self.inner().await?.exec_exit_code(id);
         call_with_timeout(QUERY_TIMEOUT, "inspect exec", id, call).await
     }
 
     async fn list_networks(&self, labels: &[String]) -> Result<Vec<Network>> {
-        let call = self.inner.list_networks(labels);
+        let call = self.inner().await?.list_networks(labels);
         call_with_timeout(QUERY_TIMEOUT, "list networks with", &labels.join(" "), call).await
     }
 
     async fn create_network(&self, spec: &NetworkSpec) -> Result<()> {
-        let call = self.inner.create_network(spec);
+        let call = self.inner().await?.create_network(spec);
         self.track_creation("create network", &spec.name, call)
             .await
     }
 
     async fn remove_network(&self, id: &str) -> Result<()> {
-        let call = self.inner.remove_network(id);
+        let call = self.inner().await?.remove_network(id);
         call_with_timeout(LIFECYCLE_TIMEOUT, "remove network", id, call).await
     }
 
     async fn get_or_create_volume(&self, name: &str, labels: &Labels) -> Result<Volume> {
-        let call = self.inner.get_or_create_volume(name, labels);
+        let call = self.inner().await?.get_or_create_volume(name, labels);
         self.track_creation("create volume", name, call).await
     }
 
     async fn list_volumes(&self, labels: &[String]) -> Result<Vec<Volume>> {
-        let call = self.inner.list_volumes(labels);
+        let call = self.inner().await?.list_volumes(labels);
         call_with_timeout(QUERY_TIMEOUT, "list volumes with", &labels.join(" "), call).await
     }
 
     async fn remove_volume(&self, name: &str) -> Result<()> {
-        let call = self.inner.remove_volume(name);
+        let call = self.inner().await?.remove_volume(name);
         call_with_timeout(LIFECYCLE_TIMEOUT, "remove volume", name, call).await
     }
 
     async fn list_images(&self, labels: &[String]) -> Result<Vec<Image>> {
-        let call = self.inner.list_images(labels);
+        let call = self.inner().await?.list_images(labels);
         call_with_timeout(QUERY_TIMEOUT, "list images with", &labels.join(" "), call).await
     }
 
     async fn inspect_image(&self, name: &str) -> Result<Option<Image>> {
-        let call = self.inner.inspect_image(name);
+        let call = self.inner().await?.inspect_image(name);
         call_with_timeout(QUERY_TIMEOUT, "inspect image", name, call).await
     }
 
     async fn load_image(&self, archive: &Path) -> Result<()> {
         let target = archive.display().to_string();
-        let call = self.inner.load_image(archive);
+        let call = self.inner().await?.load_image(archive);
         call_with_timeout(TRANSFER_TIMEOUT, "load image archive", &target, call).await
     }
 
     async fn save_image(&self, name: &str, writer: &mut (dyn Write + Send)) -> Result<()> {
-        let call = self.inner.save_image(name, writer);
+        let call = self.inner().await?.save_image(name, writer);
         call_with_timeout(TRANSFER_TIMEOUT, "save image", name, call).await
     }
 
     async fn build_image(&self, name: &str, context: Tar) -> Result<String> {
-        let call = self.inner.build_image(name, context);
+        let call = self.inner().await?.build_image(name, context);
         call_with_timeout(TRANSFER_TIMEOUT, "build image", name, call).await
     }
 
@@ -239,17 +258,17 @@ impl ContainerEngine for TimeoutEngine {
         name: &str,
         on_progress: &mut (dyn FnMut(PullProgress) + Send),
     ) -> Result<()> {
-        let call = self.inner.pull_image(name, on_progress);
+        let call = self.inner().await?.pull_image(name, on_progress);
         call_with_timeout(TRANSFER_TIMEOUT, "pull image", name, call).await
     }
 
     async fn tag_image(&self, image: &str, repository: &str, tag: &str) -> Result<()> {
-        let call = self.inner.tag_image(image, repository, tag);
+        let call = self.inner().await?.tag_image(image, repository, tag);
         call_with_timeout(LIFECYCLE_TIMEOUT, "tag image", image, call).await
     }
 
     async fn remove_image(&self, name: &str) -> Result<()> {
-        let call = self.inner.remove_image(name);
+        let call = self.inner().await?.remove_image(name);
         call_with_timeout(LIFECYCLE_TIMEOUT, "remove image", name, call).await
     }
 }

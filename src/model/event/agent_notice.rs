@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{EtcdLogMessage, MemberId, ProcessEnd};
+use super::{EndedContainer, EtcdLogMessage, MemberId, ProcessEnd};
 
 /// Something that happened in a node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -19,6 +19,10 @@ pub enum Notice {
     /// The process of etcd has ended, and the node still runs.
     EtcdEnded {
         end: ProcessEnd,
+    },
+    /// A container of a static pod has ended, and the node still runs. For etcd, [`Self::EtcdEnded`] follows.
+    ContainerEnded {
+        container: EndedContainer,
     },
     /// The kubelet requested its certificate, or was refused.
     CertificateRequest {

@@ -20,6 +20,9 @@ pub struct ClusterWatch {
     /// `None` in records before joinder 0.8, in which a violation was only a warning unless it was enforced.
     #[serde(default)]
     pub job: Option<JobKind>,
+    /// Whether a task has expectations or `breaks`.
+    #[serde(default)]
+    pub expects_cluster: bool,
 }
 
 /// Where the commands of a watched job come from.
@@ -39,15 +42,16 @@ impl ClusterWatch {
 
     /// Whether the case is inconclusive if joinder sees no cluster. A workflow may well run commands that create none.
     pub fn requires_cluster(&self) -> bool {
-        let is_named_by_workflow = self.job == Some(JobKind::Workflow) && self.cluster.is_some();
-        self.is_enforced || self.wraps_command() || is_named_by_workflow
+        let is_about_cluster = self.cluster.is_some() || self.expects_cluster;
+        let is_workflow = self.job == Some(JobKind::Workflow);
+        self.is_enforced || self.wraps_command() || (is_workflow && is_about_cluster)
     }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "notice", rename_all = "kebab-case")]
 pub enum WatchNotice {
-    /// joinder has attached to the first node of a new cluster.
+    /// joinder has attached to the first node of a cluster.
     Attached {
         /// Empty in records before joinder 0.8, whose plan has the name.
         #[serde(default)]
@@ -55,7 +59,14 @@ pub enum WatchNotice {
         image: String,
         /// Empty if the node does not say.
         kubernetes: String,
+        /// Whether the cluster is older than the job. It is not judged if the job replaces it.
+        #[serde(default)]
+        existed: bool,
     },
+    /// This cluster is not watched, because it has no sign of being the job's.
+    Skipped { cluster: String, existed: bool },
+    /// The engine did not run when the job ended.
+    NoEngine,
     /// The job has created this cluster while another one was watched.
     Overlapping { cluster: String },
     /// A node has this address too. Only etcd's member list shows which of the two the cluster uses.

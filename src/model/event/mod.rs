@@ -68,7 +68,7 @@ pub use operation::Operation;
 pub use pause::PauseChoice;
 pub use private_values::PrivateValues;
 pub use probe::{ProbeFailure, ProbeProblems, ProbeResult};
-pub use process_end::ProcessEnd;
+pub use process_end::{EndedContainer, ProcessEnd};
 pub use refused_traffic::RefusedTraffic;
 pub use saved_logs::{LOGS_DIRECTORY, LoggedError, SavedLogs};
 pub use secrets::replace_masks_in_documents;

@@ -326,6 +326,15 @@ pub struct EtcdMetrics {
     pub fsync_p99: Option<f64>,
     /// WAL fsyncs so far.
     pub fsyncs: u64,
+    /// Their total duration in seconds; `None` in records before joinder 0.9.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub fsync_seconds: Option<f64>,
+    /// Requests so far that took too long by etcd's own measure (`etcd_server_slow_apply_total`).
+    #[serde(default)]
+    pub slow_requests: u64,
+    /// Writes that wait to be committed (`etcd_server_proposals_pending`).
+    #[serde(default)]
+    pub pending_proposals: u64,
     /// Size of the database in bytes (`etcd_mvcc_db_total_size_in_bytes`).
     pub db_size: u64,
     /// Leader changes seen since it started.

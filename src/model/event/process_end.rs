@@ -22,6 +22,14 @@ pub enum ProcessEnd {
     },
 }
 
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct EndedContainer {
+    /// Such as `kube-scheduler`.
+    pub name: String,
+    pub end: ProcessEnd,
+    pub last_lines: Vec<String>,
+}
+
 impl fmt::Display for ProcessEnd {
     /// Completes a sentence that begins with the process.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

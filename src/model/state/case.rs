@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use super::explained_verdict::EvidenceLog;
 use super::{
-    CaseHistory, ExplainedVerdict, KubeadmFailure, Pause, RoundFigures, STARVATION_CHECK,
-    Starvation, TaskRecord, WatchRecord, node_names,
+    CaseHistory, ExplainedVerdict, HealthLog, KubeadmFailure, Pause, RoundFigures,
+    STARVATION_CHECK, Starvation, TaskRecord, WatchRecord, node_names,
 };
 use crate::event::failure::{FailureFacts, InstallerMistake, UnavailableComponent};
 use crate::event::{
@@ -77,6 +77,8 @@ pub struct Case {
     pub cluster_name: Option<String>,
     /// The cluster that its commands create, if joinder watches one.
     pub watch: Option<WatchRecord>,
+    /// Of the watched clusters.
+    pub health: HealthLog,
     /// Total time of each kind of operation on the whole cluster.
     pub operation_durations: BTreeMap<Operation, Duration>,
     /// Verdicts on its invariants so far.
@@ -442,6 +444,10 @@ impl Case {
 
     pub fn wraps_command(&self) -> bool {
         self.watch.iter().any(|watch| watch.plan.wraps_command())
+    }
+
+    pub fn has_wrapped_command_failed(&self) -> bool {
+        self.watch.iter().any(WatchRecord::has_command_failed)
     }
 
     fn record_watch_notice(&mut self, notice: &WatchNotice, time: Stamp) {

@@ -2,18 +2,23 @@
 //! be explained at the end of a run.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use super::ClusterState;
 use crate::event::upstream::kubeadm::failed_phase;
 use crate::event::upstream::kubeadm_args::KubeadmArgs;
 use crate::event::{
     Event, EventRecord, FaultStatus, Harm, IntentSource, MemberId, MemberMilestone, NodeChange,
-    Notice, ProcessEnd,
+    Notice, Operation, ProcessEnd,
 };
 use joinder_system::clock::Stamp;
 
 /// Of each list, the older half is dropped at this length.
 const MAX_ENTRIES: usize = 2_000;
+/// The engine removes a container within this time of killing it.
+const MAX_TIME_TO_REMOVAL: Duration = Duration::from_secs(5);
+/// The samplers of a node that is killed do not all notice that at once.
+const LOSS_DETECTION_TIME: Duration = Duration::from_millis(500);
 
 #[derive(Clone, Debug, Default)]
 pub struct CaseHistory {
@@ -80,6 +85,9 @@ pub enum ChangeKind {
     EtcdStartedByStep,
     /// The container engine has stopped or paused a node of a cluster that commands create.
     NodeStopped,
+    NodeRunsAgain,
+    /// Commands have removed all nodes of their cluster.
+    ClusterDeleted,
     EtcdEnded(ProcessEnd),
     NodeRemoved,
     BackupRestored,
@@ -221,6 +229,14 @@ impl CaseHistory {
             } => {
                 self.add_change(entry.time, entry.seq, Some(node), ChangeKind::NodeRemoved);
             }
+            Event::OperationFinished {
+                operation: Operation::Delete,
+                ..
+            } => {
+                if let Some(before) = cluster.before_teardown() {
+                    self.fold_deletion(before.now, entry.seq);
+                }
+            }
             Event::LogsSaved { .. } => {
                 self.responding_nodes_at_failure
                     .clone_from(&self.responding_nodes);
@@ -267,6 +283,13 @@ impl CaseHistory {
                 self.add_change(*observed_at, entry.seq, Some(node), kind);
             }
             Event::IntentEnded {
+                source: IntentSource::Engine,
+                node: Some(node),
+                ..
+            } if has_member(node, cluster) => {
+                self.add_change(entry.time, entry.seq, Some(node), ChangeKind::NodeRunsAgain);
+            }
+            Event::IntentEnded {
                 source: IntentSource::Step,
                 node: Some(node),
                 ..
@@ -284,6 +307,26 @@ impl CaseHistory {
             }
             _ => {}
         }
+    }
+
+    /// Replaces the losses of nodes and members that a deletion consists of, which read like a crash, with one change.
+    fn fold_deletion(&mut self, first_loss: Stamp, seq: u64) {
+        let mut changes = self.changes.iter();
+        let first_removal =
+            changes.find(|it| it.kind == ChangeKind::NodeRemoved && it.time >= first_loss);
+        // A node that was lost long before its removal was stopped, which is a change of its own.
+        let earliest = first_removal.map_or(first_loss, |it| it.time.before(MAX_TIME_TO_REMOVAL));
+        let began = first_loss.before(LOSS_DETECTION_TIME).max(earliest);
+
+        self.changes.retain(|change| {
+            change.time < began
+                || matches!(
+                    change.kind,
+                    ChangeKind::EtcdEnded(_) | ChangeKind::Member { .. }
+                )
+        });
+        self.responding_nodes.clear();
+        self.add_change(began, seq, None, ChangeKind::ClusterDeleted);
     }
 
     fn add_command(&mut self, command: KubeadmCommand) {

@@ -65,7 +65,7 @@ impl MemberHistory {
         self.is_listed() && self.voter_since().is_some()
     }
 
-    pub(super) fn is_learner(&self) -> bool {
+    pub fn is_learner(&self) -> bool {
         self.is_listed()
             && self.has_reached(MemberMilestone::Announced)
             && !self.has_reached(MemberMilestone::Promoted)

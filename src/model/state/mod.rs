@@ -19,6 +19,7 @@ mod explained_verdict;
 mod fault_log;
 #[cfg(any(test, feature = "test-support"))]
 pub mod fixture;
+mod health_log;
 mod intended_state;
 mod intent_tracking;
 mod intents;
@@ -65,6 +66,7 @@ pub use event_bus::Bus;
 pub use explained_verdict::{EvidenceLine, ExplainedVerdict};
 pub(crate) use fault_log::FaultLog;
 pub use fault_log::{ProxiedCallStats, RecordedCall};
+pub use health_log::{ContainerEnd, HealthLog, SlowPeriod, Slowness};
 pub use intents::{Intent, Intents};
 pub use join_timeline::JoinSpan;
 pub use kubeadm_failure::KubeadmFailure;

@@ -99,6 +99,9 @@ impl RunState {
         let derived_events = self.cluster.apply(entry);
         if let Some(case) = &mut self.current_case {
             case.history.record(entry, &self.cluster);
+            if case.watch.is_some() {
+                case.health.record(&entry.event, &self.cluster);
+            }
         }
         derived_events
     }
@@ -270,6 +273,8 @@ impl RunState {
             ..self.empty_cluster()
         };
         let previous = std::mem::replace(&mut self.cluster, next);
-        self.earlier_clusters.push(previous);
+        if !previous.is_older_than_job() {
+            self.earlier_clusters.push(previous);
+        }
     }
 }

@@ -1,7 +1,7 @@
 //! What joinder has seen of the clusters that commands create, and what it has missed.
 
 use crate::event::upstream::kubeadm_args::KubeadmArgs;
-use crate::event::{ClusterWatch, WatchNotice};
+use crate::event::{ClusterWatch, JobKind, WatchNotice};
 use joinder_system::clock::Stamp;
 
 #[derive(Clone, Debug)]
@@ -11,6 +11,10 @@ pub struct WatchRecord {
     pub clusters: Vec<Attachment>,
     /// The clusters that were not watched, because another one was.
     pub overlapping_clusters: Vec<String>,
+    /// The clusters that were not watched, because they may be another job's. The newest is the last.
+    pub skipped_clusters: Vec<String>,
+    /// Whether the job may have created a cluster without joinder's knowledge.
+    may_have_missed_cluster: bool,
     /// Of the last cluster. Empty if it is unknown.
     pub kubernetes: String,
     pub has_external_etcd: bool,
@@ -29,6 +33,8 @@ pub struct Attachment {
     pub cluster: String,
     /// When joinder attached to its first node.
     pub time: Stamp,
+    /// Whether the cluster is older than the job.
+    pub existed: bool,
 }
 
 impl WatchRecord {
@@ -37,6 +43,8 @@ impl WatchRecord {
             plan,
             clusters: Vec::new(),
             overlapping_clusters: Vec::new(),
+            skipped_clusters: Vec::new(),
+            may_have_missed_cluster: false,
             kubernetes: String::new(),
             has_external_etcd: false,
             nodes_with_unrecorded_kubeadm: Vec::new(),
@@ -51,15 +59,29 @@ impl WatchRecord {
             WatchNotice::Attached {
                 cluster,
                 kubernetes,
+                existed,
                 ..
             } => {
+                if self.clusters.pop_if(|replaced| replaced.existed).is_some() {
+                    self.failure = None;
+                }
                 let cluster = self.plan.cluster.as_ref().unwrap_or(cluster).clone();
-                self.clusters.push(Attachment { cluster, time });
+                self.clusters.push(Attachment {
+                    cluster,
+                    time,
+                    existed: *existed,
+                });
                 self.kubernetes.clone_from(kubernetes);
                 self.has_external_etcd = false;
                 self.node_with_unrecorded_join = None;
             }
             WatchNotice::Overlapping { cluster } => self.overlapping_clusters.push(cluster.clone()),
+            WatchNotice::Skipped { cluster, existed } => {
+                self.skipped_clusters.retain(|earlier| earlier != cluster);
+                self.skipped_clusters.push(cluster.clone());
+                self.may_have_missed_cluster |= !existed;
+            }
+            WatchNotice::NoEngine => self.may_have_missed_cluster = true,
             WatchNotice::ExternalEtcd => self.has_external_etcd = true,
             WatchNotice::UnrecordedKubeadm { node, argv, .. } => {
                 if !self.nodes_with_unrecorded_kubeadm.contains(node) {
@@ -84,11 +106,28 @@ impl WatchRecord {
     pub fn describe_missing_nodes(&self) -> Option<String> {
         let has_found_none = self.clusters.is_empty();
         let without_reason = || has_found_none.then(|| "no new cluster has appeared".to_owned());
-        self.failure.clone().or_else(without_reason)
+        let reason = self.failure.clone().or_else(without_reason)?;
+        match self.describe_skipped_clusters() {
+            Some(skipped) if has_found_none => Some(format!("{skipped}; {reason}")),
+            _ => Some(reason),
+        }
+    }
+
+    pub fn describe_skipped_clusters(&self) -> Option<String> {
+        let newest = self.skipped_clusters.last()?;
+        Some(format!(
+            "joinder has skipped {}; if the job uses such a cluster, name it, as in `--name {newest}`",
+            self.skipped_clusters.join(", ")
+        ))
     }
 
     /// A wrapped command that has failed may never have come to its cluster, and its own error says why.
     pub fn requires_cluster(&self) -> bool {
-        self.plan.requires_cluster() && self.exit_code.is_none_or(|code| code == 0)
+        let is_in_doubt = self.plan.job == Some(JobKind::Workflow) && self.may_have_missed_cluster;
+        (self.plan.requires_cluster() || is_in_doubt) && !self.has_command_failed()
+    }
+
+    pub fn has_command_failed(&self) -> bool {
+        self.exit_code.is_some_and(|code| code != 0)
     }
 }

@@ -18,6 +18,8 @@ const MAX_PAUSE_IN_TEARDOWN: Duration = Duration::from_secs(15);
 pub struct WatchedClusterState {
     /// Empty if the nodes do not say.
     pub kubernetes: String,
+    /// Whether it is older than the job.
+    pub existed: bool,
     /// When the job's previous cluster was deleted.
     pub previous_cluster_ended: Option<Stamp>,
     /// When the job last created a cluster that is not watched, because this one existed.
@@ -50,8 +52,9 @@ struct Teardown {
 
 impl WatchedClusterState {
     pub(super) fn after(previous: &ClusterState) -> Self {
+        let previous = Some(previous).filter(|state| !state.is_older_than_job());
         Self {
-            previous_cluster_ended: previous.before_teardown().map(|state| state.now),
+            previous_cluster_ended: previous.and_then(|state| Some(state.before_teardown()?.now)),
             ..Self::default()
         }
     }
@@ -90,6 +93,23 @@ impl ClusterState {
         is_deleted.then_some(&teardown.state_before)
     }
 
+    /// Such a cluster is forgotten if the job replaces it.
+    pub fn is_older_than_job(&self) -> bool {
+        self.watched.as_ref().is_some_and(|watched| watched.existed)
+    }
+
+    /// Whether any kubeadm changes the node now, recorded or not.
+    pub fn is_kubeadm_running_on(&self, name: &str) -> bool {
+        let mut watched = self.watched.iter();
+        let mut runs = self
+            .nodes
+            .get(name)
+            .into_iter()
+            .flat_map(|node| &node.kubeadm_runs);
+        watched.any(|it| it.nodes_running_unrecorded_kubeadm.contains(name))
+            || runs.any(|run| run.ended.is_none())
+    }
+
     pub fn is_node_gone(&self, name: &str) -> bool {
         let node = self.nodes.get(name);
         node.is_some_and(|node| node.is_removed || node.lost_reason.is_some())
@@ -118,11 +138,17 @@ impl ClusterState {
     /// Must come before the rest of the state includes the event.
     pub(super) fn track_watched_cluster(&mut self, event: &Event) {
         if let Event::Watched {
-            notice: WatchNotice::Attached { kubernetes, .. },
+            notice:
+                WatchNotice::Attached {
+                    kubernetes,
+                    existed,
+                    ..
+                },
         } = event
         {
             let watched = self.watched.get_or_insert_default();
             watched.kubernetes.clone_from(kubernetes);
+            watched.existed = *existed;
         }
         let Some(watched) = &mut self.watched else {
             return;

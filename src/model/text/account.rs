@@ -26,6 +26,8 @@ pub struct Account {
     pub task: String,
     /// What broke, and where.
     pub headline: String,
+    /// Of the control plane of a watched cluster.
+    pub health: Vec<String>,
     pub details: Vec<String>,
     /// The nodes that the failure is about.
     pub nodes: Vec<String>,
@@ -87,6 +89,7 @@ impl Account {
     /// All that may quote the workflow or a program's output.
     pub fn texts_mut(&mut self) -> impl Iterator<Item = &mut String> {
         let rows = [
+            &mut self.health,
             &mut self.details,
             &mut self.error,
             &mut self.output,
@@ -112,8 +115,9 @@ impl Account {
             self.details.iter().flat_map(|detail| wrap_detail(detail)),
             false,
         );
+        layout.add_wrapped("health", &self.health);
         layout.add_row(
-            "",
+            if self.health.is_empty() { "" } else { "events" },
             self.events.iter().flat_map(AccountEvent::to_lines),
             false,
         );

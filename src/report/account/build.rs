@@ -17,6 +17,7 @@ use super::sentence::{
     name_command,
 };
 use crate::case_queries::{all_verdicts, task_timeout};
+use crate::health::describe_health;
 use crate::task_names::log_file_name;
 use joinder_diagnosis::{Diagnosis, describe_playbook_failure};
 use joinder_model::event::failure::Program;
@@ -141,6 +142,8 @@ fn build(case: &Case, failures: &[Failure<'_>]) -> Option<Account> {
         others = rest;
     }
     add_expected_value(&mut account, case, first);
+    add_result_of_wrapped_command(&mut account, case, first);
+    account.health = describe_health(case);
 
     // The component in the headline is not what the failure is about.
     let nodes = account.nodes.clone();
@@ -216,6 +219,18 @@ fn add_events(
     let events = &mut shortened.events;
     events.sort_by(|left, right| left.seconds.total_cmp(&right.seconds));
     shortened
+}
+
+/// Its owner looks for the job's own result first, even if a check has failed before it.
+fn add_result_of_wrapped_command(account: &mut Account, case: &Case, first: Failure<'_>) {
+    if let [job] = &case.tasks[..]
+        && case.has_wrapped_command_failed()
+        && let Some(error) = job.step_error()
+        && first.check.is_some()
+    {
+        account.task.clone_from(&job.plan.name);
+        account.headline = format!("{error}; {}", account.headline);
+    }
 }
 
 /// Without it, a headline such as `etcd has 1 voter` reads like a success.

@@ -391,6 +391,8 @@ impl<'a> EventSelector<'a> {
                 (ordinary, format!("the workflow stopped etcd on {node}"))
             }
             ChangeKind::NodeStopped => (of_workflow, format!("the node {node} stopped")),
+            ChangeKind::NodeRunsAgain => (of_workflow, format!("the node {node} ran again")),
+            ChangeKind::ClusterDeleted => (ordinary, "the cluster was deleted".to_owned()),
             ChangeKind::EtcdEnded(end) => (ordinary, format!("etcd on {node} {end}")),
             ChangeKind::NewLeader => (ordinary, format!("{node} became etcd's leader")),
             ChangeKind::EtcdStoppedResponding => match self.length_of_outage(change) {

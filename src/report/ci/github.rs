@@ -188,6 +188,16 @@ pub(crate) fn render_step_summary(run: &RunState) -> String {
         return "### joinder: ended before its first case\n".to_owned();
     }
 
+    if let [case] = &run.finished_cases[..]
+        && let Some(account) = account_of(case).filter(|_| case.has_wrapped_command_failed())
+    {
+        let title = escape_markdown(&account.title());
+        return format!(
+            "### joinder: {title}\n\n{}\n",
+            code_block(&account.to_text())
+        );
+    }
+
     let counts = escape_markdown(&describe_case_counts(run.cases()));
     let mut text = format!("### joinder: {counts}\n\n");
     write_case_table(&mut text, &run.finished_cases);

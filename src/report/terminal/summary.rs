@@ -17,6 +17,7 @@ use crate::case_queries::{
 };
 use crate::causes::explain_failure_causes;
 use crate::failed_calls::describe_failed_calls;
+use crate::health::describe_health;
 use crate::mirror_pod_wait::{MIRROR_POD_REASON, describe_mirror_pod_waits};
 use crate::node_times::NodeTimes;
 use crate::overload::describe_overload;
@@ -70,6 +71,7 @@ pub(crate) fn render_summary(
         lines: Vec::new(),
     };
 
+    summary.add_failure_of_wrapped_command();
     summary.add_overload();
     summary.add_node_times();
     summary.add_comparison();
@@ -169,6 +171,17 @@ impl Summary<'_> {
                 Tone::Plain
             };
             self.add_line(tone, label, line);
+        }
+    }
+
+    /// It continues the job's own output, whose end has the error.
+    fn add_failure_of_wrapped_command(&mut self) {
+        let failed = self
+            .run
+            .cases()
+            .filter(|case| case.has_wrapped_command_failed());
+        for account in failed.filter_map(account_of) {
+            self.add_account(&account);
         }
     }
 
@@ -288,6 +301,11 @@ impl Summary<'_> {
                 Tone::Plain
             };
             self.add_line(tone, "watched", &watch.join("\n"));
+        }
+        // An account has this row itself.
+        let health = describe_health(case);
+        if !health.is_empty() && account_of(case).is_none() {
+            self.add_wrapped(Tone::Plain, "health", &health.join("\n"));
         }
         for cluster in self.run.clusters() {
             if let Some(memory) = describe_etcd_memory(cluster, case) {
@@ -436,7 +454,7 @@ impl Summary<'_> {
             self.list_problems(case);
             self.add_causes(case);
         }
-        if let Some(account) = account {
+        if let Some(account) = account.filter(|_| !case.has_wrapped_command_failed()) {
             self.add_account(&account);
         }
         for text in describe_ended_pauses(case) {

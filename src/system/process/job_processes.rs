@@ -81,7 +81,7 @@ impl JobProcesses {
 }
 
 /// `procfs::process::all_processes` would open the directory of each.
-pub(super) fn list_pids() -> impl Iterator<Item = i32> {
+pub fn list_pids() -> impl Iterator<Item = i32> {
     let entries = fs::read_dir("/proc").into_iter().flatten().flatten();
     entries.filter_map(|entry| entry.file_name().to_str()?.parse().ok())
 }

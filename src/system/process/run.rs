@@ -185,7 +185,7 @@ fn build_command(program: &Program, mark: Option<&str>) -> Result<Command, Spawn
 }
 
 /// Gives a program one pipe for both of its streams; returns the read end.
-pub(super) fn merge_output_streams(command: &mut Command) -> io::Result<ChildStdout> {
+fn merge_output_streams(command: &mut Command) -> io::Result<ChildStdout> {
     let (reader, writer) = io::pipe()?;
     command.stdout(writer.try_clone()?).stderr(writer);
     ChildStdout::from_std(std::process::ChildStdout::from(OwnedFd::from(reader)))

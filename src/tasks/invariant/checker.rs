@@ -84,7 +84,7 @@ impl InvariantChecker {
             let is_exempt =
                 watched.is_some_and(|watched| watched.find_exemption(*invariant).is_some());
             let may_be_misled =
-                invariant.info().needs_kubeadm_events && state.last_unseen_kubeadm.is_some();
+                invariant.needs_kubeadm_events(&self.setup) && state.last_unseen_kubeadm.is_some();
             if is_exempt || may_be_misled || self.violated.contains(invariant) {
                 continue;
             }
@@ -174,7 +174,7 @@ impl InvariantChecker {
             result = require_one_cluster(result, state);
         }
         if let Some(unseen) = &state.last_unseen_kubeadm
-            && (info.needs_kubeadm_events || info.needs_inspection)
+            && (context.invariant.needs_kubeadm_events(context.setup) || info.needs_inspection)
         {
             result = RuleResult::Inconclusive(unseen.description.clone());
         }
@@ -203,8 +203,10 @@ impl InvariantChecker {
     fn apply_settings(&self, mut verdicts: Vec<InvariantVerdict>) -> Vec<InvariantVerdict> {
         for verdict in &mut verdicts {
             self.name_own_settings(verdict);
-            if self.watched.is_some() && verdict.invariant == Invariant::AliveAtEnd {
-                verdict.judgement.expected = super::watched_quorum::REQUIREMENT.into();
+            if self.watched.is_some()
+                && let Some(requirement) = verdict.invariant.requirement_in_watched_cluster()
+            {
+                verdict.judgement.expected = requirement.into();
             }
         }
         invert_where_violation_is_expected(&mut verdicts, &self.settings.violated);

@@ -508,6 +508,7 @@ impl EventFixture {
             cluster: "one".into(),
             image: "node".into(),
             kubernetes: kubernetes.into(),
+            existed: false,
         });
         for record in Self::new(node_count).entries {
             events = events.publish(record.event);
@@ -563,6 +564,7 @@ impl EventFixture {
                 cluster: None,
                 is_enforced,
                 job: Some(JobKind::WrappedCommand),
+                expects_cluster: false,
             }),
             ..CaseSetup::default()
         };

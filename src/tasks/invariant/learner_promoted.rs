@@ -5,8 +5,9 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use super::abandoned_learner::{AbandonedLearners, find_event_of_learner_in_sync};
 use super::{InvariantInfo, PassedChecks, Rule, RuleContext, RuleResult, Violation};
-use joinder_model::event::upstream::{etcd, kubeadm};
+use joinder_model::event::upstream::kubeadm;
 use joinder_model::event::{Event, EventRecord, MemberId, MemberMilestone, SpanKind};
 use joinder_model::state::ClusterState;
 use joinder_system::clock::{Stamp, human_duration};
@@ -14,8 +15,8 @@ use joinder_system::clock::{Stamp, human_duration};
 pub(super) const INFO: InvariantInfo = InvariantInfo {
     requirement: "`kubeadm join` does not go on while its learner is in sync and not promoted",
     evidence: "kubeadm's output after it has added the member, the member list, and the Raft index of the learner and of the voters",
-    tolerance: "5 s in which the learner is in sync",
-    inconclusive_if: "never: `truthful` reports a join whose member was not seen as a voter",
+    tolerance: "5 s in which the learner is in sync; in a watched cluster, 30 s without a kubeadm on its node, and until the end",
+    inconclusive_if: "a watched cluster ends with a learner; otherwise `truthful` reports a join whose member was not seen as a voter",
     excused_by_known_join_failure: true,
     needs_kubeadm_events: true,
     needs_all_samples: true,
@@ -30,6 +31,7 @@ pub(super) struct LearnerPromoted {
     /// The joins whose learners are not promoted yet, by node.
     unpromoted_joins: BTreeMap<String, JoinStage>,
     promoted_nodes: PassedChecks,
+    abandoned: AbandonedLearners,
 }
 
 /// How far a node's kubeadm is.
@@ -81,6 +83,15 @@ impl Rule for LearnerPromoted {
         record: &EventRecord,
         context: &RuleContext,
     ) -> Result<(), Violation> {
+        if let Some(watch) = &context.setup.watch {
+            if matches!(record.event, Event::EtcdSampled { .. }) {
+                self.abandoned.track(context.state);
+            }
+            if !watch.is_enforced {
+                return Ok(());
+            }
+        }
+
         match &record.event {
             Event::KubeadmLine { node, line, .. } => {
                 self.track_kubeadm_output(node, line, record.seq);
@@ -106,7 +117,9 @@ impl Rule for LearnerPromoted {
 
     /// The invariant has held if at least one join's learner was seen to be promoted.
     fn final_result(&self, context: &RuleContext) -> RuleResult {
-        if self.promoted_nodes.is_empty() {
+        if context.setup.watch.is_some() {
+            self.abandoned.final_result(context)
+        } else if self.promoted_nodes.is_empty() {
             context.result_without_joins()
         } else {
             self.promoted_nodes.held_with_list_after("true of ")
@@ -196,34 +209,6 @@ impl LearnerPromoted {
             }
         }
         Ok(())
-    }
-}
-
-/// If the node's member is a learner that has caught up with the leader, so that etcd would promote
-/// it, returns the number of the event with its latest status. Otherwise returns `None`.
-fn find_event_of_learner_in_sync(node: &str, state: &ClusterState) -> Option<u64> {
-    let latest_status = state.if_fresh(state.nodes.get(node)?.status.as_ref())?;
-    let status = &latest_status.value;
-    let members = &state.last_changed_member_list()?.value;
-
-    // A promotion may show first in the member's own status, or first in the list.
-    let is_listed_as_learner = members
-        .iter()
-        .any(|member| member.id == status.id && member.is_learner);
-    let is_still_learner = status.is_learner && is_listed_as_learner;
-    if !is_still_learner {
-        return None;
-    }
-
-    // The leader's log is the longest of all voters.
-    let leader_index = state
-        .voter_reports()
-        .map(|voter| voter.status.value.raft_index)
-        .max()?;
-    if etcd::is_in_sync(status.raft_index, leader_index) {
-        Some(latest_status.seq)
-    } else {
-        None
     }
 }
 

@@ -1,5 +1,6 @@
 //! Invariants: conditions that must hold at every event while a workflow runs. One file each, and one line in the table below.
 
+mod abandoned_learner;
 mod after_join;
 mod alive_at_end;
 mod api_servers;

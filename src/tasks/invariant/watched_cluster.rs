@@ -1,13 +1,15 @@
 //! Which invariants apply to a cluster that commands create, and what missing evidence means there.
 
-use super::{Invariant, RuleResult};
-use joinder_model::event::{ClusterWatch, ENFORCE_FLAG, Event, EventRecord, Judgement, Verdict};
+use super::{CaseSetup, Invariant, RuleResult};
+use joinder_model::event::{
+    ClusterWatch, ENFORCE_FLAG, Event, EventRecord, Judgement, Verdict, WatchNotice,
+};
 use joinder_model::state::WatchRecord;
 
 /// They are about the run, whoever creates a cluster.
 const ABOUT_THE_RUN: [Invariant; 2] = [Invariant::Limits, Invariant::NothingLeft];
 /// joinder sees their violation without writing to the cluster, and no busy machine can cause it.
-const JUDGED_BY_DEFAULT: [Invariant; 7] = [
+const JUDGED_BY_DEFAULT: [Invariant; 8] = [
     Invariant::OneCluster,
     Invariant::OneLeader,
     Invariant::DataEqual,
@@ -15,6 +17,7 @@ const JUDGED_BY_DEFAULT: [Invariant; 7] = [
     Invariant::NoEtcdCrash,
     Invariant::AliveAtEnd,
     Invariant::LearnerFirst,
+    Invariant::Promoted,
 ];
 /// These and the following ones need [`ENFORCE_FLAG`].
 const JUDGED_BY_SAMPLES: [Invariant; 4] = [
@@ -29,11 +32,10 @@ const JUDGED_BY_CLIENTS: [Invariant; 4] = [
     Invariant::FreshReads,
     Invariant::CompleteWatches,
 ];
-const JUDGED_BY_RECORDED_JOINS: [Invariant; 4] = [
+const JUDGED_BY_RECORDED_JOINS: [Invariant; 3] = [
     Invariant::Started,
     Invariant::Truthful,
     Invariant::InitialCluster,
-    Invariant::Promoted,
 ];
 /// Before this version, the feature gate `EtcdLearnerMode` may be off.
 const FIRST_MINOR_WITH_ONLY_LEARNERS: u64 = 32;
@@ -45,6 +47,20 @@ impl Invariant {
             || JUDGED_BY_SAMPLES.contains(&self)
             || JUDGED_BY_RECORDED_JOINS.contains(&self)
             || JUDGED_BY_CLIENTS.contains(&self)
+    }
+
+    /// What is required of it there, if that is less than usual.
+    pub(super) fn requirement_in_watched_cluster(self) -> Option<&'static str> {
+        match self {
+            Self::AliveAtEnd => Some(super::watched_quorum::REQUIREMENT),
+            Self::Promoted => Some(super::abandoned_learner::REQUIREMENT),
+            _ => None,
+        }
+    }
+
+    /// In a watched cluster, the samples are enough for `promoted`.
+    pub(super) fn needs_kubeadm_events(self, setup: &CaseSetup) -> bool {
+        self.info().needs_kubeadm_events && !(setup.watch.is_some() && self == Self::Promoted)
     }
 
     pub fn is_about_the_run(self) -> bool {
@@ -67,7 +83,14 @@ impl WatchedClusterChecks {
 
     pub(super) fn apply(&mut self, entry: &EventRecord) {
         match &entry.event {
-            Event::Watched { notice } => self.record.apply(notice, entry.time),
+            Event::Watched { notice } => {
+                self.record.apply(notice, entry.time);
+                // The members of a replaced cluster do not count.
+                if matches!(notice, WatchNotice::Attached { .. }) && self.record.clusters.len() == 1
+                {
+                    self.has_member_responded = false;
+                }
+            }
             Event::EtcdSampled { sample, .. } if sample.status.is_some() => {
                 self.has_member_responded = true;
             }
@@ -178,7 +201,7 @@ fn may_add_voters(kubernetes: &str) -> bool {
 mod tests {
     use super::*;
     use crate::invariant::event_fixture::EventFixture;
-    use joinder_model::event::{Harm, MemberMilestone, Verdict, WatchNotice};
+    use joinder_model::event::{Harm, MemberMilestone};
 
     fn one_voter(kubernetes: &str) -> EventFixture {
         EventFixture::attached(kubernetes, 3)

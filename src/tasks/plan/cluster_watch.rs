@@ -13,14 +13,17 @@ pub(crate) fn plan_cluster_watch(
     options: &PlanOptions,
 ) -> Option<ClusterWatch> {
     let cluster = options.watch.cluster.as_ref().or(name_in_file);
-    let mut all_tasks = tasks.iter().flat_map(Task::with_group_tasks);
-    let has_command = all_tasks.any(|task| matches!(task.step, Step::Cmd(_)));
+    let all_tasks = || tasks.iter().flat_map(Task::with_group_tasks);
+    let has_command = all_tasks().any(|task| matches!(task.step, Step::Cmd(_)));
+    let expects_cluster =
+        all_tasks().any(|task| task.breaks.is_some() || task.expect.by_key().next().is_some());
 
     let may_get_cluster = has_command || cluster.is_some();
     (may_get_cluster && !tasks.iter().any(Task::creates_nodes)).then(|| ClusterWatch {
         cluster: cluster.cloned(),
         is_enforced: options.watch.is_enforced,
         job: Some(job),
+        expects_cluster,
     })
 }
 

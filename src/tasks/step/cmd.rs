@@ -18,7 +18,7 @@ use joinder_cluster::watched::publish_notice;
 use joinder_model::event::WatchNotice;
 use joinder_model::workflow::expand::escape_templates;
 use joinder_model::workflow::{ARTIFACTS_PLACEHOLDER, Findings, KeyPath};
-use joinder_system::process::{self, Pipe, ProcessExit, ProcessResult, Program};
+use joinder_system::process::{self, ProcessExit, ProcessResult, Program};
 use joinder_system::secret::Redactor;
 use joinder_system::shell;
 
@@ -88,7 +88,7 @@ impl RunStep for Cmd {
 
     async fn run(&self, context: &CaseContext, task: &TaskContext<'_>) -> Result<()> {
         if self.is_wrapped {
-            Box::pin(self.run_wrapped(context, task)).await
+            Box::pin(self.run_wrapped(context)).await
         } else if context.creates_nodes() {
             Box::pin(self.run_against_test_cluster(context, task)).await
         } else {
@@ -132,8 +132,8 @@ impl Cmd {
         split_commands(self.words())
     }
 
-    /// The job's own log has all its output, so the record only gets the end of a failure.
-    async fn run_wrapped(&self, context: &CaseContext, task: &TaskContext<'_>) -> Result<()> {
+    /// joinder never sees its output, and so can neither damage nor leak it.
+    async fn run_wrapped(&self, context: &CaseContext) -> Result<()> {
         let program = Program {
             program: self.program.clone(),
             args: self.args.clone(),
@@ -144,18 +144,8 @@ impl Cmd {
         let exit_code = ended.code;
         publish_notice(&context.events, WatchNotice::CommandEnded { exit_code });
 
-        let redactor = context.redactor();
-        if exit_code != 0 {
-            let mut output = OutputPublisher::new(&context.events, task.index, "", &redactor);
-            for line in &ended.last_lines {
-                output.publish(Pipe::Out, line, false);
-            }
-        }
-        check_exit(
-            &program,
-            ProcessResult::without_leftovers(ended.exit),
-            &redactor,
-        )
+        let result = ProcessResult::without_leftovers(ended.exit);
+        check_exit(&program, result, &context.redactor())
     }
 
     async fn run_against_test_cluster(

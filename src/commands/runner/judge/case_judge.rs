@@ -24,6 +24,8 @@ pub(super) struct Judge {
     pub(super) facts: CaseFacts,
     /// The last verdicts on a watched cluster that was deleted. They are only needed if another cluster takes its place in the state.
     findings_of_deleted_cluster: Vec<Finding>,
+    /// Whether the current cluster's findings go with it if the job replaces it.
+    is_cluster_older_than_job: bool,
 }
 
 impl Judge {
@@ -35,6 +37,7 @@ impl Judge {
             running_tasks: BTreeMap::new(),
             facts: CaseFacts::default(),
             findings_of_deleted_cluster: Vec::new(),
+            is_cluster_older_than_job: false,
         }
     }
 
@@ -99,8 +102,11 @@ impl Judge {
                 self.findings_of_deleted_cluster = findings;
             }
             Event::Watched {
-                notice: WatchNotice::Attached { .. },
+                notice: WatchNotice::Attached { existed, .. },
             } => {
+                if std::mem::replace(&mut self.is_cluster_older_than_job, *existed) {
+                    self.forget_replaced_cluster();
+                }
                 for finding in &mut self.findings_of_deleted_cluster {
                     (self.checker).mark_as_earlier_cluster(&mut finding.verdict.judgement);
                 }
@@ -110,6 +116,15 @@ impl Judge {
                 self.checker.restart_rules();
             }
             _ => {}
+        }
+    }
+
+    fn forget_replaced_cluster(&mut self) {
+        self.findings_of_deleted_cluster.clear();
+        let is_of_cluster =
+            |it: &mut Finding| !it.is_published && !it.verdict.invariant.is_about_the_run();
+        for finding in self.facts.findings.extract_if(.., is_of_cluster) {
+            self.checker.resume(finding.verdict.invariant);
         }
     }
 
@@ -216,7 +231,7 @@ impl Judge {
         ends.collect()
     }
 
-    /// Returns the event that reports it, unless it is intended, or a known bug may yet explain it.
+    /// Returns the event that reports it, unless it is intended, a known bug may yet explain it, or the job may yet replace its cluster.
     fn record_violation(
         &mut self,
         violation: InvariantVerdict,
@@ -235,7 +250,9 @@ impl Judge {
         }
 
         let fails = verdict.judgement.verdict == Verdict::Fail;
-        finding.is_published = !(fails && may_be_known_bug(verdict, &self.plan));
+        let may_be_forgotten = self.is_cluster_older_than_job && !self.stops_tasks(verdict);
+        finding.is_published =
+            !(may_be_forgotten || (fails && may_be_known_bug(verdict, &self.plan)));
         if finding.is_published && fails && self.stops_tasks(verdict) {
             let name = verdict.judgement.name.to_string();
             self.facts.fatal_violation.get_or_insert(name);

@@ -178,7 +178,10 @@ impl Replay {
             || (is_undecided(recorded.verdict) && is_undecided(replayed.verdict));
 
         let has_other_text = self.compares_wording && replayed.actual != recorded.actual;
-        let differs = replayed.verdict != recorded.verdict || has_other_text;
+        // joinder 0.8 did not judge it in a watched job.
+        let is_new_pass = recorded.name.is_invariant("promoted")
+            && (recorded.verdict, replayed.verdict) == (Verdict::NotApplicable, Verdict::Pass);
+        let differs = (replayed.verdict != recorded.verdict && !is_new_pass) || has_other_text;
         (differs && !(is_old && lacks_evidence)).then(|| {
             format!(
                 "{} was {:?} ({}), and is now {:?} ({})",

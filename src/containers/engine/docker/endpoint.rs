@@ -129,7 +129,7 @@ impl Endpoint {
                 // The general hint for an unreachable engine does not mention contexts, so this error gets its own.
                 let command = context.command_to_select_default();
                 let hint = format!("start that engine, or use the default one: {command}");
-                self.error(EngineErrorKind::Other, error.to_string())
+                self.error(EngineErrorKind::Unreachable, error.to_string())
                     .with_hint(hint)
             }
             EndpointSource::Variable | EndpointSource::Default => {

@@ -12,6 +12,10 @@ pub const MIN_CONNECTION_AGE: Duration = Duration::from_secs(5);
 pub const REQUEST_TIMEOUT: Duration = Duration::from_secs(7);
 /// The part of [`REQUEST_TIMEOUT`] that no flag changes.
 pub const MIN_REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
+/// 99 % of the fsyncs on a healthy disk take less (etcd's FAQ, on "failed to send out heartbeat on time").
+pub const HEALTHY_FSYNC: Duration = Duration::from_millis(10);
+/// etcd warns of each fsync that takes longer (`warnSyncDuration`, `server/storage/wal/wal.go`).
+pub const STALLED_FSYNC: Duration = Duration::from_secs(1);
 /// The default of `--max-learners`, and the fixed limit of older versions (`server/etcdserver/api/membership/cluster_opts.go`).
 pub const DEFAULT_MAX_LEARNERS: usize = 1;
 

@@ -55,10 +55,12 @@ print_new_lines() (
   print_pod_logs | awk -v from="$from" -v ignored="$ignored" '$1 >= from && (ignored == "" || !index($0, ignored))'
 )
 
+shopt -s nullglob extglob
+
 search_pod_logs() {
-  shopt -s nullglob
+  # Only the UID of a static pod has no dash.
   local pods=$root/log/pods/kube-system_$component
-  files=("$pods"-*/"$component"/*.log*)
+  files=("$pods"-*_+([!_-])/"$component"/*.log*)
   [ ${#files[@]} != 0 ] || unread "it has no such log"
 
   search print_new_lines
@@ -69,7 +71,7 @@ search_pod_logs() {
   [ "${counts#* }" = 0 ] || return 0
 
   # No line is older than the task, so the log must be complete. The kubelet removes the logs of old containers, and keeps four rotated files.
-  local first=("$pods"-*/"$component"/0.log*) rotated=("$pods"-*/"$component"/*.log.*)
+  local first=("$pods"-*_+([!_-])/"$component"/0.log*) rotated=("$pods"-*_+([!_-])/"$component"/*.log.*)
   if [ "$was_running" = true ] || [ ${#first[@]} = 0 ] || [ ${#rotated[@]} -ge 4 ]; then
     unread "its log has lost its older lines"
   fi

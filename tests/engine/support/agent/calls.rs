@@ -97,7 +97,7 @@ impl CallHandler {
                 status: 200,
                 body: String::new(),
             },
-            Call::SampleNode { interval, .. } => self.sample_node_until_stopped(interval).await,
+            Call::SampleNode(sampling) => self.sample_node_until_stopped(sampling.interval).await,
             Call::Usage => CallResult::Usage {
                 usage: ResourceUsage::default(),
             },

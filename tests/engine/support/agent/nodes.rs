@@ -224,6 +224,10 @@ impl Nodes {
         self.with_cluster(node, |cluster| cluster.init(node, Some(address)));
     }
 
+    pub(crate) fn raise_alarm(&self, node: &str) {
+        self.lock().nodes_with_alarm.push(node.to_owned());
+    }
+
     /// Makes all members of all clusters report that they have no leader.
     pub(crate) fn remove_leader(&self) {
         self.lock().leaderless = true;

@@ -141,7 +141,7 @@ impl CallHandler {
                 return killed_by(Signal::SIGTERM);
             }
             "lose-quorum" => self.with_cluster(|cluster| cluster.has_lost_quorum = true),
-            "fill-up" => self.nodes.lock().nodes_with_alarm.push(self.node.clone()),
+            "fill-up" => self.nodes.raise_alarm(&self.node),
             "end-etcd" => {
                 let end = serde_json::from_str(&argv[1]).expect("an end");
                 let ends = &mut self.nodes.lock().etcd_ends;
