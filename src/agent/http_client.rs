@@ -178,6 +178,22 @@ impl ApiClient {
         connection.request_until(deadline, method, path).await
     }
 
+    /// Connects again at once if a connection is refused, or closed before the request was sent.
+    pub(super) async fn request_with_attempts(
+        self,
+        attempts: usize,
+        method: Method,
+        path: &str,
+    ) -> Result<HttpResponse, HttpError> {
+        for _ in 1..attempts {
+            match self.request(method.clone(), path).await {
+                Err(HttpError::Connect { .. }) => {}
+                result => return result,
+            }
+        }
+        self.request(method, path).await
+    }
+
     /// Opens a connection for several requests, or for a watch.
     pub(super) async fn connect(self) -> Result<HttpConnection, HttpError> {
         self.connect_until(request_deadline(), false, "").await
@@ -396,6 +412,18 @@ mod tests {
 
     /// Sends a request to a server that first waits in vain for its cache.
     async fn ask_stalled_server(method: Method, path: &str) -> Result<HttpResponse, HttpError> {
+        ask_server(0, Duration::from_millis(3200), async |client| {
+            client.request(method, path).await
+        })
+        .await
+    }
+
+    /// The server closes its first connections, as a load balancer does whose backend is missing.
+    async fn ask_server<T>(
+        closed_connections: usize,
+        delay: Duration,
+        ask: impl AsyncFnOnce(ApiClient) -> T,
+    ) -> T {
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.unwrap();
         let authority = Authority::generate("kubernetes").unwrap();
         let spec = CertificateSpec {
@@ -426,15 +454,33 @@ mod tests {
             server: ApiServer::OfKubeconfig,
         };
 
-        let serve = async {
+        let serve = async move {
+            for _ in 0..closed_connections {
+                listener.accept().await?;
+            }
             let (stream, _) = listener.accept().await?;
             let mut stream = TlsAcceptor::from(Arc::new(config)).accept(stream).await?;
             stream.read_buf(&mut Vec::with_capacity(4096)).await?;
-            tokio::time::sleep(Duration::from_millis(3200)).await;
+            tokio::time::sleep(delay).await;
             stream.write_all(b"HTTP/1.1 200 OK\r\n\r\n").await?;
             stream.shutdown().await
         };
-        tokio::join!(client.request(method, path), serve).0
+        let mut server = JoinSet::new();
+        server.spawn(serve);
+        ask(client).await
+    }
+
+    #[tokio::test]
+    async fn more_attempts_get_past_the_missing_backends_of_a_load_balancer() {
+        for (attempts, succeeds) in [(1, false), (3, true)] {
+            let ask = async |client: ApiClient| {
+                client
+                    .request_with_attempts(attempts, Method::Get, "/")
+                    .await
+            };
+
+            assert_eq!(ask_server(2, Duration::ZERO, ask).await.is_ok(), succeeds);
+        }
     }
 
     #[tokio::test]

@@ -39,6 +39,10 @@ pub(crate) fn describe_health(case: &Case) -> Vec<String> {
 
     let since = first_cluster.time;
     let mut lines = Health { case, since }.list_troubles();
+    if !case.health.nodes_without_api_server.is_empty() {
+        let nodes = list_nodes(case, &case.health.nodes_without_api_server);
+        lines.push(format!("no kube-apiserver has run on {nodes}"));
+    }
     let failed: Vec<String> = case
         .invariants_with(Verdict::Fail)
         .map(|check| check.judgement.name.to_string())
@@ -63,11 +67,15 @@ fn describe_doubt(case: &Case, watch: &WatchRecord) -> Option<String> {
     let Some(nodes) = case.health.list_unmeasured_voters() else {
         return Some("no member of etcd has responded".to_owned());
     };
-    let nodes: Vec<&str> = nodes
-        .iter()
+    (!nodes.is_empty()).then(|| format!("etcd on {} has given no metrics", list_nodes(case, nodes)))
+}
+
+fn list_nodes<'a>(case: &Case, nodes: impl IntoIterator<Item = &'a String>) -> String {
+    let names: Vec<&str> = nodes
+        .into_iter()
         .map(|node| case.short_node_name(node))
         .collect();
-    (!nodes.is_empty()).then(|| format!("etcd on {} has given no metrics", nodes.join(", ")))
+    names.join(", ")
 }
 
 /// The contents of [`RESTARTS_FILE`].
@@ -161,11 +169,7 @@ impl<'a> Health<'a> {
         for start in self.changes() {
             let end_kind = match start.kind {
                 ChangeKind::NodeStopped => ChangeKind::NodeRunsAgain,
-                ChangeKind::EtcdStoppedResponding
-                    if !self.is_part_of_node_stop(start.node.as_deref(), start.time) =>
-                {
-                    ChangeKind::EtcdRespondsAgain
-                }
+                ChangeKind::EtcdStoppedResponding => ChangeKind::EtcdRespondsAgain,
                 _ => continue,
             };
             let end = self.changes().find(|end| {
@@ -184,7 +188,9 @@ impl<'a> Health<'a> {
                     start.time,
                     format!("the node {node} was down from {from} to {to}"),
                 ));
-            } else if end.since(start.time) >= MIN_OUTAGE {
+            } else if end.since(start.time) >= MIN_OUTAGE
+                || self.is_part_of_node_stop(start.node.as_deref(), start.time)
+            {
                 lines.push((
                     start.time,
                     format!("etcd did not respond on {node} from {from} to {to}"),

@@ -9,12 +9,13 @@ pub(crate) fn describe_watch(case: &Case) -> Vec<String> {
     let Some(watch) = &case.watch else {
         return Vec::new();
     };
-    if watch.clusters.is_empty() && watch.plan.wraps_command() {
-        // The command has failed, or the verdicts have the reason.
-        let skipped = watch
-            .describe_skipped_clusters()
-            .filter(|_| watch.has_command_failed());
-        return vec![skipped.map_or("nothing".to_owned(), |text| format!("nothing: {text}"))];
+    // The verdicts have the reason, or the command has failed before it came to its cluster.
+    let is_explained = watch.requires_cluster()
+        || (watch.plan.cluster.is_none()
+            && watch.skipped_clusters.is_empty()
+            && !watch.may_have_missed_cluster);
+    if watch.clusters.is_empty() && watch.plan.wraps_command() && is_explained {
+        return vec!["nothing".to_owned()];
     }
     if watch.clusters.is_empty() {
         let reason = watch.describe_missing_nodes();

@@ -255,6 +255,26 @@ fn ctrl_c_arrives_once() {
 }
 
 #[test]
+fn ctrl_c_that_kills_the_job_also_ends_the_script_that_calls_it() {
+    let machine = machine();
+    machine.write("job", "#!/bin/sh\necho ready; exec sleep 60\n");
+    let mut terminal = Terminal::start(&bash(&machine, "run; echo goes on", JOINDER));
+
+    terminal.read_until("ready\r\n");
+    terminal.type_keys("\x03");
+    let (bytes, _code) = terminal.read_to_end();
+
+    assert!(!String::from_utf8_lossy(&bytes).contains("goes on"));
+    assert!(
+        machine
+            .home
+            .path()
+            .join("_artifacts/latest/report.html")
+            .exists()
+    );
+}
+
+#[test]
 fn no_process_of_joinder_outlives_it() {
     let machine = machine();
     machine.write(

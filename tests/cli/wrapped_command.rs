@@ -142,7 +142,9 @@ fn every_summary_of_a_failed_job_begins_with_its_exit_code_and_the_health() {
     let (annotation, summary) = output.split_once("\n\n").unwrap();
     assert_contains(
         annotation,
-        &format!("::FAIL     job: exit code 7%0Ahealth   {health}%0A"),
+        &format!(
+            "::error title=job%3A exit code 7::FAIL     job: exit code 7%0Ahealth   {health}%0A"
+        ),
     );
     assert!(
         summary.starts_with(&format!(
@@ -250,4 +252,37 @@ fn a_recorded_ipv6_cluster_is_judged_as_it_was_with_each_member_on_its_node() {
     assert_contains(&report, "control-plane2      -  29.0s      6.3s      442ms");
     assert_contains(&report, "checks 20 passed;");
     assert!(!report.contains("warning"), "{report}");
+}
+
+/// Records of the real kind. In the second, the cluster is older than the job, which kills its scheduler.
+#[test]
+fn a_job_that_passes_has_a_row_on_its_health_and_the_last_lines_of_what_has_ended() {
+    for (name, health, has_restart) in [
+        ("healthy", "healthy", false),
+        (
+            "existing",
+            "kube-scheduler on control-plane was killed by SIGKILL at 0.8s",
+            true,
+        ),
+    ] {
+        let machine = machine();
+        let record = format!(
+            "{}/tests/data/watched-{name}.jsonl.gz",
+            env!("CARGO_MANIFEST_DIR")
+        );
+        fs::copy(record, machine.home.path().join("events.jsonl.gz")).unwrap();
+
+        let (code, report) = machine.joinder(&["report", "."], &[]);
+
+        assert_eq!(code, Some(0), "{report}");
+        assert_contains(&report, &format!("\nhealth       {health}\nmemory "));
+        assert!(!report.contains("judged again"), "{report}");
+        let last_lines =
+            fs::read_to_string(machine.home.path().join("restarts.log")).unwrap_or_default();
+        assert_eq!(
+            last_lines.contains("leaderelection.go"),
+            has_restart,
+            "{last_lines}"
+        );
+    }
 }

@@ -10,7 +10,6 @@ const MAX_CONNECTION_ATTEMPTS: usize = 10;
 /// A `ConfigMap` that holds one number.
 pub(super) struct ConfigMapRegister {
     objects: ConfigMaps,
-    client: ApiClient,
     connection_attempts: usize,
 }
 
@@ -18,7 +17,6 @@ impl ConfigMapRegister {
     pub(super) fn new(name: &str, retries_connections: bool) -> Self {
         Self {
             objects: ConfigMaps::new(name),
-            client: ApiClient::ADMIN,
             connection_attempts: if retries_connections {
                 MAX_CONNECTION_ATTEMPTS
             } else {
@@ -28,13 +26,9 @@ impl ConfigMapRegister {
     }
 
     async fn request(&self, method: Method, path: &str) -> Result<HttpResponse, HttpError> {
-        for _ in 1..self.connection_attempts {
-            match self.client.request(method.clone(), path).await {
-                Err(HttpError::Connect { .. }) => {}
-                result => return result,
-            }
-        }
-        self.client.request(method, path).await
+        ApiClient::ADMIN
+            .request_with_attempts(self.connection_attempts, method, path)
+            .await
     }
 
     /// Writes a number to the `ConfigMap`, which is created if it does not exist. If that fails, the result says whether the write

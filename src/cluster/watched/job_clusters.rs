@@ -49,7 +49,7 @@ impl JobClusters {
         }
     }
 
-    pub(super) async fn follow_processes(&self) -> ! {
+    pub(super) async fn follow_processes(&self, choose_slowdown: impl Fn() -> u32) -> ! {
         loop {
             let starts = self.processes.borrow_mut().scan(parse_node_start);
             for start in starts {
@@ -57,7 +57,7 @@ impl JobClusters {
                 self.claims.borrow_mut().insert(cluster, Instant::now());
                 self.last_start.replace(Some(start));
             }
-            sleep(SCAN_INTERVAL).await;
+            sleep(SCAN_INTERVAL * choose_slowdown()).await;
         }
     }
 

@@ -23,8 +23,8 @@ use crate::node::{FileOverrides, Node, NodeError, NodeIdentity, Role, archive_wi
 use joinder_agent::Call;
 use joinder_agent::kubeadm_watch::{KubeadmFiles, UnseenKubeadm, Visit};
 use joinder_containers::engine::{Container, ContainerEngine, EngineError, EngineErrorKind, label};
-use joinder_model::event::WatchNotice;
 use joinder_model::event::upstream::kubeadm_args::KubeadmArgs;
+use joinder_model::event::{ENFORCE_FLAG, WatchNotice};
 use joinder_system::clock::Stamp;
 use joinder_system::secret;
 
@@ -224,8 +224,15 @@ impl Visitor<'_> {
     }
 
     fn warn_of_files_left(&self) {
+        let remedy = if self.cluster.settings.plan.is_enforced {
+            format!(
+                "its kubeadm is a script that needs them until a run with {ENFORCE_FLAG} and --name has watched the running node"
+            )
+        } else {
+            "you can delete /kind/joinder".to_owned()
+        };
         self.cluster.events.warn(format!(
-            "joinder cannot reach {}, so its files stay there in /kind; that node's kubeadm may need them",
+            "joinder cannot reach {}, so its files stay there in /kind; {remedy}",
             self.container.name
         ));
     }

@@ -24,8 +24,8 @@ use joinder_system::stop::Stop;
 
 /// kind runs kubeadm a few seconds after it has started a node.
 const SEARCH_INTERVAL: Duration = Duration::from_millis(250);
-/// Once a cluster has its nodes, more rarely come. A job's claim on them lasts longer than this.
-const LATER_SEARCH_INTERVAL: Duration = Duration::from_secs(1);
+/// While a cluster runs, new nodes are rare. A job's claim on one outlasts the longer interval.
+const SLOWDOWN_WHILE_CLUSTER_RUNS: u32 = 4;
 const FIRST_SAMPLE_POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 pub struct ClusterWatcher<'a> {
@@ -42,6 +42,7 @@ pub struct ClusterWatcher<'a> {
     current_cluster: Option<String>,
     /// The job's clusters that began during the current one or an earlier one, for as long as they exist.
     overlapping_clusters: BTreeSet<String>,
+    has_skipped_any: bool,
 }
 
 struct NewNode {
@@ -67,6 +68,7 @@ impl<'a> ClusterWatcher<'a> {
             ids_being_visited: BTreeSet::new(),
             current_cluster: None,
             overlapping_clusters: BTreeSet::new(),
+            has_skipped_any: false,
         };
 
         match engine.list_containers(&[]).await {
@@ -98,6 +100,7 @@ impl<'a> ClusterWatcher<'a> {
             && container.is_running()
             && !is_judged_by_another_run(container)
         {
+            self.has_skipped_any = true;
             let cluster = cluster.to_owned();
             publish_notice(self.events, WatchNotice::Skipped { cluster, existed });
         }
@@ -129,10 +132,10 @@ impl<'a> ClusterWatcher<'a> {
 
     /// Watches one cluster after the other until `end` is cancelled, and then leaves the nodes.
     pub async fn watch_until(mut self, end: &CancellationToken, stop: &Stop) {
-        let job = self.job.clone();
+        let (job, events) = (self.job.clone(), self.events);
         let has_attached = tokio::select! {
             has_attached = self.watch_clusters(end, stop) => has_attached,
-            never = job.follow_processes() => never,
+            never = job.follow_processes(|| choose_slowdown(events)) => never,
         };
         if has_attached {
             return;
@@ -189,9 +192,11 @@ impl<'a> ClusterWatcher<'a> {
             (Some(name), None) => {
                 format!("no node of a cluster named {name:?} has run on the engine at {engine}")
             }
-            (None, None) if self.settings.plan.requires_cluster() => format!(
-                "no process of the job has created a cluster on the engine at {engine}; if a container or a daemon does that for the job, pass the cluster's name with --name. A `joinder run` inside the job judges its clusters itself, and needs no wrapping"
-            ),
+            (None, None) if self.settings.plan.requires_cluster() && !self.has_skipped_any => {
+                format!(
+                    "no process of the job has created a cluster on the engine at {engine}; if a container or a daemon does that for the job, pass the cluster's name with --name. A `joinder run` inside the job judges its clusters itself, and needs no wrapping"
+                )
+            }
             (None, None) => "no command has created a cluster".to_owned(),
         }
     }
@@ -230,15 +235,7 @@ impl<'a> ClusterWatcher<'a> {
 
     async fn wait_for_new_nodes(&mut self, cluster: Option<&WatchedCluster<'_>>) -> Vec<NewNode> {
         loop {
-            let is_settled = self
-                .events
-                .read_state(|run| cluster.is_some() && !run.cluster.members.is_empty());
-            sleep(if is_settled {
-                LATER_SEARCH_INTERVAL
-            } else {
-                SEARCH_INTERVAL
-            })
-            .await;
+            sleep(SEARCH_INTERVAL * choose_slowdown(self.events)).await;
             let list_time = Instant::now();
             // A command may start or restart the engine.
             let Ok(containers) = self.engine.list_containers(&[]).await else {
@@ -315,6 +312,18 @@ impl<'a> ClusterWatcher<'a> {
         }
         self.current_cluster = Some(cluster);
         true
+    }
+}
+
+/// The factor for the intervals of both searches, which cause much of joinder's CPU time.
+fn choose_slowdown(events: &Bus) -> u32 {
+    let is_running = events.read_state(|RunState { cluster, .. }| {
+        !cluster.members.is_empty() && !cluster.nodes.keys().any(|node| cluster.is_node_gone(node))
+    });
+    if is_running {
+        SLOWDOWN_WHILE_CLUSTER_RUNS
+    } else {
+        1
     }
 }
 

@@ -645,6 +645,7 @@ impl RunCommand<'_> {
         }
 
         if let Some(exit) = command_failure {
+            events.read_state(wrapped_command::pass_on_interrupt);
             return Ok(exit);
         }
         abort_result?;

@@ -7,8 +7,8 @@ use super::{Exit, Failure, UsageError};
 use crate::runner::{ClusterOptions, LoadError, pass_offline_to_commands};
 use joinder_model::event::{Event, WatchNotice};
 use joinder_model::state::{Bus, RunState};
-use joinder_system::env;
 use joinder_system::shell::quoted;
+use joinder_system::{env, process};
 use joinder_tasks::plan::{Plan, PlanOptions, plan_wrapped_command};
 use joinder_tasks::step::Cmd;
 
@@ -58,6 +58,14 @@ pub(super) fn find_failure(run: &RunState) -> Option<Exit> {
         .cases()
         .find_map(|case| case.watch.as_ref()?.exit_code)?;
     (code != 0).then_some(Exit::Remote(code))
+}
+
+/// Does not return if Ctrl-C has killed the command, so that a script which calls joinder ends as it would without it.
+pub(super) fn pass_on_interrupt(run: &RunState) {
+    let mut watches = run.cases().filter_map(|case| case.watch.as_ref());
+    if watches.any(|watch| watch.was_interrupted) {
+        process::end_by_interrupt();
+    }
 }
 
 pub(super) fn format_repeat_command(command: &[String], options: &ClusterOptions) -> String {

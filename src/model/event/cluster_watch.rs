@@ -95,7 +95,12 @@ pub enum WatchNotice {
         change: LogChange,
     },
     /// The wrapped command has ended.
-    CommandEnded { exit_code: u8 },
+    CommandEnded {
+        exit_code: u8,
+        /// Whether SIGINT has killed it.
+        #[serde(default)]
+        was_interrupted: bool,
+    },
     /// Only in old records, for [`super::Event::WritesReadBack`].
     WritesReadBack { read: FinalRead },
     /// Some or all of the cluster is not watched.

@@ -6,7 +6,7 @@ use std::time::Duration;
 use super::ClusterState;
 use super::bounded_queue::push_bounded;
 use crate::event::upstream::etcd::{HEALTHY_FSYNC, STALLED_FSYNC};
-use crate::event::{EndedContainer, EtcdMetrics, Event, Notice, WatchNotice};
+use crate::event::{EndedContainer, EtcdMetrics, Event, Notice, Role, WatchNotice};
 use joinder_system::clock::Stamp;
 use joinder_system::time_range::TimeRange;
 
@@ -24,6 +24,8 @@ pub struct HealthLog {
     slow_periods: VecDeque<SlowPeriod>,
     /// The nodes of the current cluster's voters.
     voters: BTreeSet<String>,
+    /// Those of its control-plane nodes on which none has been seen.
+    pub nodes_without_api_server: BTreeSet<String>,
     /// Of the current cluster, by node.
     last_readings: BTreeMap<String, (Stamp, EtcdMetrics)>,
 }
@@ -86,12 +88,12 @@ impl HealthLog {
     }
 
     /// The nodes of the last cluster whose voters have never given their metrics; `None` if no voter is known.
-    pub fn list_unmeasured_voters(&self) -> Option<Vec<&str>> {
+    pub fn list_unmeasured_voters(&self) -> Option<Vec<&String>> {
         let unmeasured = self
             .voters
             .iter()
             .filter(|node| !self.last_readings.contains_key(*node));
-        (!self.voters.is_empty()).then(|| unmeasured.map(String::as_str).collect())
+        (!self.voters.is_empty()).then(|| unmeasured.collect())
     }
 
     /// `cluster` must already include the event.
@@ -101,7 +103,20 @@ impl HealthLog {
                 notice: WatchNotice::Attached { .. },
             } => {
                 self.voters.clear();
+                self.nodes_without_api_server.clear();
                 self.last_readings.clear();
+            }
+            Event::NodeUp {
+                node,
+                role: Some(Role::ControlPlane),
+                ..
+            } => {
+                self.nodes_without_api_server.insert(node.clone());
+            }
+            Event::UsageSampled {
+                node, component, ..
+            } if component == "kube-apiserver" => {
+                self.nodes_without_api_server.remove(node);
             }
             Event::MemberMilestone { .. } => self.voters.extend(cluster.voter_nodes()),
             Event::MetricsSampled {

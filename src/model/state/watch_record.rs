@@ -14,7 +14,7 @@ pub struct WatchRecord {
     /// The clusters that were not watched, because they may be another job's. The newest is the last.
     pub skipped_clusters: Vec<String>,
     /// Whether the job may have created a cluster without joinder's knowledge.
-    may_have_missed_cluster: bool,
+    pub may_have_missed_cluster: bool,
     /// Of the last cluster. Empty if it is unknown.
     pub kubernetes: String,
     pub has_external_etcd: bool,
@@ -26,6 +26,8 @@ pub struct WatchRecord {
     pub failure: Option<String>,
     /// That of the wrapped command, once it has ended.
     pub exit_code: Option<u8>,
+    /// Whether SIGINT has killed that command.
+    pub was_interrupted: bool,
 }
 
 #[derive(Clone, Debug)]
@@ -51,6 +53,7 @@ impl WatchRecord {
             node_with_unrecorded_join: None,
             failure: None,
             exit_code: None,
+            was_interrupted: false,
         }
     }
 
@@ -91,7 +94,13 @@ impl WatchRecord {
                     self.node_with_unrecorded_join.get_or_insert(node.clone());
                 }
             }
-            WatchNotice::CommandEnded { exit_code } => self.exit_code = Some(*exit_code),
+            WatchNotice::CommandEnded {
+                exit_code,
+                was_interrupted,
+            } => {
+                self.exit_code = Some(*exit_code);
+                self.was_interrupted = *was_interrupted;
+            }
             WatchNotice::Failed { reason } => {
                 self.failure.get_or_insert(reason.clone());
             }
@@ -108,7 +117,7 @@ impl WatchRecord {
         let without_reason = || has_found_none.then(|| "no new cluster has appeared".to_owned());
         let reason = self.failure.clone().or_else(without_reason)?;
         match self.describe_skipped_clusters() {
-            Some(skipped) if has_found_none => Some(format!("{skipped}; {reason}")),
+            Some(skipped) if has_found_none => Some(format!("{reason}; {skipped}")),
             _ => Some(reason),
         }
     }

@@ -111,7 +111,12 @@ pub(crate) fn describe_briefly(case: &Case, failure: Failure<'_>) -> Account {
             .iter()
             .map(|node| case.short_node_name(node).to_owned())
             .collect(),
-        check: case.strip_cluster_name(&check),
+        // The names in a user's command must not be shortened.
+        check: if case.wraps_command() && failure.check.is_none() {
+            check
+        } else {
+            case.strip_cluster_name(&check)
+        },
         location,
         next: advice,
         ..Account::default()

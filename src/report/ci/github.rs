@@ -142,15 +142,16 @@ impl Problem {
             .and_then(|location| location.rsplit_once(':'))
         {
             Some((file, line)) => format!(
-                "file={},line={}",
+                "file={},line={},",
                 escape_property(file),
                 escape_property(line)
             ),
-            None => format!("file={}", escape_property(&case.file)),
+            None if case.wraps_command() => String::new(),
+            None => format!("file={},", escape_property(&case.file)),
         };
 
         format!(
-            "::{command} {place},title={}::{}\n",
+            "::{command} {place}title={}::{}\n",
             escape_property(&self.title),
             escape_data(&message)
         )

@@ -300,7 +300,7 @@ impl Summary<'_> {
             } else {
                 Tone::Plain
             };
-            self.add_line(tone, "watched", &watch.join("\n"));
+            self.add_wrapped(tone, "watched", &watch.join("\n"));
         }
         // An account has this row itself.
         let health = describe_health(case);

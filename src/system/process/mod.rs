@@ -16,7 +16,7 @@ pub use line_splitter::LineSplitter;
 pub use program::Pipe;
 pub use program::{ProcessExit, ProcessResult, Program};
 pub use run::{run, run_with_background};
-pub use wrap::{WrappedExit, run_wrapped};
+pub use wrap::{WrappedExit, end_by_interrupt, run_wrapped};
 
 #[cfg(test)]
 mod tests;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::io;
-use std::os::unix::process::ExitStatusExt;
+use std::os::unix::process::{CommandExt, ExitStatusExt};
 use std::process::ExitStatus;
 use std::time::Duration;
 
@@ -31,6 +31,8 @@ pub struct WrappedExit {
     pub exit: ProcessExit,
     /// As a shell reports it.
     pub code: u8,
+    /// Whether SIGINT has killed it.
+    pub was_interrupted: bool,
 }
 
 /// Returns when the program has exited. Nothing but a signal ends it, and the processes that it leaves keep running.
@@ -39,6 +41,7 @@ pub async fn run_wrapped(program: &Program) -> WrappedExit {
         Ok(status) => WrappedExit {
             exit: classify_exit(Ok(status)),
             code: to_exit_code(status),
+            was_interrupted: status.signal() == Some(Signal::SIGINT as i32),
         },
         Err(error) => WrappedExit {
             code: match error.kind() {
@@ -46,8 +49,19 @@ pub async fn run_wrapped(program: &Program) -> WrappedExit {
                 _ => NOT_EXECUTABLE,
             },
             exit: ProcessExit::NotStarted(error.to_string()),
+            was_interrupted: false,
         },
     }
+}
+
+/// Ends joinder by SIGINT. A shell only abandons its script after Ctrl-C if its child has ended so. Only returns if that fails.
+pub fn end_by_interrupt() {
+    // A new program has no handler. The first process of a container cannot signal itself.
+    let mut shell = Command::new("/bin/sh");
+    let _ = shell
+        .args(["-c", "kill -INT $$; exit 130"])
+        .as_std_mut()
+        .exec();
 }
 
 async fn start_and_wait(program: &Program) -> io::Result<ExitStatus> {

@@ -141,8 +141,11 @@ impl Cmd {
             ..Program::default()
         };
         let ended = process::run_wrapped(&program).await;
-        let exit_code = ended.code;
-        publish_notice(&context.events, WatchNotice::CommandEnded { exit_code });
+        let notice = WatchNotice::CommandEnded {
+            exit_code: ended.code,
+            was_interrupted: ended.was_interrupted,
+        };
+        publish_notice(&context.events, notice);
 
         let result = ProcessResult::without_leftovers(ended.exit);
         check_exit(&program, result, &context.redactor())

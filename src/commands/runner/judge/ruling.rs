@@ -232,7 +232,11 @@ fn suggest_declaration(
         }
         (Language::V2, Some(command)) if plan.wraps_command() => format!(
             "if the command does this on purpose, save this as job.yaml, and use `joinder run job.yaml -v`:\n{}",
-            write_job_file(&command, &line)
+            write_job_file(
+                &command,
+                plan.watch.as_ref().and_then(|it| it.cluster.as_deref()),
+                &line
+            )
         ),
         (Language::V2, _) => format!("{condition}, give it `{line}`"),
     };
@@ -243,9 +247,10 @@ fn suggest_declaration(
 }
 
 /// A workflow that runs a wrapped command, and has a further `line` for its task. It is indented, so that reports do not wrap it.
-fn write_job_file(command: &Cmd, line: &str) -> String {
+fn write_job_file(command: &Cmd, cluster: Option<&str>, line: &str) -> String {
     let command = command.with_escaped_templates();
     let (program, args) = (json!(command.program), json!(command.args));
+    let cluster = cluster.map(|name| format!("cluster: {{name: {}}}", json!(name)));
     let lines = [
         "version: 2",
         "tasks:",
@@ -255,7 +260,9 @@ fn write_job_file(command: &Cmd, line: &str) -> String {
         "  timeout: 24h",
         &format!("  {line}"),
     ];
-    lines.map(|line| format!("   {line}")).join("\n")
+    let lines = lines.into_iter().chain(cluster.as_deref());
+    let indented: Vec<String> = lines.map(|line| format!("   {line}")).collect();
+    indented.join("\n")
 }
 
 /// The task before `task`, if that declares the incident's kind of harm.
@@ -284,11 +291,17 @@ mod tests {
             ..Cmd::default()
         };
 
-        let text = write_job_file(&command, "breaks: {nodes: cp2, harm: [crash]}");
+        let text = write_job_file(
+            &command,
+            Some("1.36"),
+            "breaks: {nodes: cp2, harm: [crash]}",
+        );
 
         let file = plan_text("job.yaml".as_ref(), &text, &PlanOptions::default(), None).unwrap();
         let task = &file.plans[0].tasks[0];
         assert_eq!(task.local_command(), Some(command));
         assert!(task.breaks.is_some());
+        let watch = file.plans[0].watch.as_ref().unwrap();
+        assert_eq!(watch.cluster.as_deref(), Some("1.36"));
     }
 }
