@@ -275,6 +275,21 @@ fn ctrl_c_that_kills_the_job_also_ends_the_script_that_calls_it() {
 }
 
 #[test]
+fn a_signal_ends_joinder_even_if_nobody_reads_its_summary() {
+    let machine = machine();
+    machine.write("job", "#!/bin/sh\nexec timeout 0.5 yes\n");
+    let line = "exec 3> >(exec sleep 60 >/dev/null 2>&1); reader=$!; $WRAPPER ./job >&3 2>&3 & \
+        await _artifacts/latest/report.html; kill $!; wait $!; echo $?; kill $reader && echo still stalled";
+
+    let output = bash(&machine, line, JOINDER).output().unwrap();
+
+    assert_eq!(
+        String::from_utf8_lossy(&output.stdout),
+        "124\nstill stalled\n"
+    );
+}
+
+#[test]
 fn no_process_of_joinder_outlives_it() {
     let machine = machine();
     machine.write(

@@ -631,8 +631,12 @@ impl RunCommand<'_> {
         let abort_result = self.signals.check_not_aborted();
         let duration = Stamp::now().since(started);
         self.report_own_resource_use(&events, duration);
-        let artifacts_error =
-            finish_reports(ended_run.recording, kinder_console, exit, duration).await;
+        let artifacts_error = tokio::select! {
+            error = finish_reports(ended_run.recording, kinder_console, exit, duration) => error,
+            () = wrapped_command::wait_until_given_up(&self.signals), if !self.args.command.is_empty() => {
+                return Ok(command_failure.unwrap_or(self.signals.exit_code_or(exit)));
+            }
+        };
         self.print_results(&events, run_id, artifacts_error.as_ref())?;
         let complete_ledger = ended_run.ledger.filter(|_| artifacts_error.is_none());
         if let Some(ledger) = complete_ledger {

@@ -1,6 +1,9 @@
 //! What `joinder run -- COMMAND` does differently from a run of workflows.
 
 use std::path::PathBuf;
+use std::time::Duration;
+
+use tokio::time::sleep;
 
 use super::signals::Signals;
 use super::{Exit, Failure, UsageError};
@@ -11,6 +14,8 @@ use joinder_system::shell::quoted;
 use joinder_system::{env, process};
 use joinder_tasks::plan::{Plan, PlanOptions, plan_wrapped_command};
 use joinder_tasks::step::Cmd;
+
+const TIME_FOR_REPORTS: Duration = Duration::from_secs(5);
 
 pub(super) fn plan(program: &str, args: &[String], options: &PlanOptions) -> Result<Plan, Failure> {
     if program.contains(char::is_whitespace) && !program.contains('/') {
@@ -50,6 +55,12 @@ pub(super) async fn listen_for_signals_after_command(events: &Bus, signals: &Sig
     drop(records);
     signals.start_listening();
     std::future::pending().await
+}
+
+/// The summary goes where the job's output went, whose reader may have stalled. A signal must still end joinder then.
+pub(super) async fn wait_until_given_up(signals: &Signals) {
+    signals.stop.soft.cancelled().await;
+    sleep(TIME_FOR_REPORTS).await;
 }
 
 /// The exit code of the wrapped command, if it has failed.
