@@ -23,18 +23,15 @@ const SHUTDOWN_TIME: Duration = Duration::from_secs(10);
 
 /// One sentence for each line; none if the case watches no cluster.
 pub(crate) fn describe_health(case: &Case) -> Vec<String> {
-    let Some(watch) = case
-        .watch
-        .as_ref()
-        .filter(|it| it.plan.job.is_some() && !case.health.is_old_record)
-    else {
+    let Some(watch) = &case.watch else {
         return Vec::new();
     };
-    let Some(first_cluster) = watch.clusters.first() else {
-        return Vec::from_iter(
-            case.wraps_command()
-                .then(|| "unknown: no cluster was watched".to_owned()),
-        );
+    let is_old_record = watch.plan.job.is_none() || case.health.is_old_record;
+    let first_cluster = match watch.clusters.first() {
+        _ if is_old_record => return Vec::new(),
+        Some(cluster) => cluster,
+        None if case.wraps_command() => return vec!["unknown: no cluster was watched".to_owned()],
+        None => return Vec::new(),
     };
 
     let since = first_cluster.time;
@@ -131,8 +128,7 @@ impl<'a> Health<'a> {
             periods().any(|other| {
                 matches!(other.slowness, Slowness::Disk { .. })
                     && other.node == period.node
-                    && other.time.start < period.time.end
-                    && period.time.start < other.time.end
+                    && other.time.intersection(period.time).is_some()
             })
         };
 

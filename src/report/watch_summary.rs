@@ -9,12 +9,15 @@ pub(crate) fn describe_watch(case: &Case) -> Vec<String> {
     let Some(watch) = &case.watch else {
         return Vec::new();
     };
-    // The verdicts have the reason, or the command has failed before it came to its cluster.
-    let is_explained = watch.requires_cluster()
-        || (watch.plan.cluster.is_none()
-            && watch.skipped_clusters.is_empty()
-            && !watch.may_have_missed_cluster);
-    if watch.clusters.is_empty() && watch.plan.wraps_command() && is_explained {
+    let do_verdicts_have_reason = watch.requires_cluster();
+    // Otherwise, a failed command has probably ended before it created its cluster.
+    let may_have_cluster = watch.plan.cluster.is_some()
+        || !watch.skipped_clusters.is_empty()
+        || watch.may_have_missed_cluster;
+    if watch.clusters.is_empty()
+        && watch.plan.wraps_command()
+        && (do_verdicts_have_reason || !may_have_cluster)
+    {
         return vec!["nothing".to_owned()];
     }
     if watch.clusters.is_empty() {

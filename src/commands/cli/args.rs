@@ -176,7 +176,7 @@ pub(super) struct RunArgs {
     /// Workflow files, directories, examples from `joinder get workflows`, or groups of examples such as join/
     #[arg(required_unless_present_any = ["rerun_failed", "command"], value_name = "FILE|DIR")]
     pub(super) files: Vec<PathBuf>,
-    /// In place of a workflow, a command that creates a cluster with kind or kinder, or uses that of --name; joinder checks its etcd
+    /// In place of a workflow, a command that creates a cluster with kind or kinder, or uses the cluster named by --name; joinder checks its etcd
     #[arg(last = true, conflicts_with_all = FLAGS_FOR_WORKFLOWS)]
     pub(super) command: Vec<String>,
     #[command(flatten)]

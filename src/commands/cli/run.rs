@@ -146,7 +146,7 @@ pub(super) async fn run(given: &RunArgs, style: OutputStyle) -> CommandResult {
         signals: if args.command.is_empty() {
             Signals::listen()
         } else {
-            Signals::default()
+            Signals::without_listening()
         },
     };
     let result = match job_request {
@@ -605,6 +605,7 @@ impl RunCommand<'_> {
         // Each run leaves a link to its folder, so without that link the user is probably new.
         let is_first_run = !Path::new(LATEST_LINK).exists() && self.args.command.is_empty();
 
+        let wraps_command = !self.args.command.is_empty();
         let events = Bus::new();
         let kinder_console = self.start_kinder_console(&events);
         let run = Run {
@@ -618,8 +619,7 @@ impl RunCommand<'_> {
         };
         let ended_run = tokio::select! {
             biased;
-            never = wrapped_command::listen_for_signals_after_command(&events, &self.signals),
-                if !self.args.command.is_empty() => never,
+            never = wrapped_command::listen_for_signals_after_command(&events, &self.signals), if wraps_command => never,
             ended_run = run_cases(&run) => ended_run?,
         };
 
@@ -633,7 +633,7 @@ impl RunCommand<'_> {
         self.report_own_resource_use(&events, duration);
         let artifacts_error = tokio::select! {
             error = finish_reports(ended_run.recording, kinder_console, exit, duration) => error,
-            () = wrapped_command::wait_until_given_up(&self.signals), if !self.args.command.is_empty() => {
+            () = wrapped_command::wait_for_report_timeout(&self.signals), if wraps_command => {
                 return Ok(command_failure.unwrap_or(self.signals.exit_code_or(exit)));
             }
         };
@@ -706,18 +706,19 @@ impl RunCommand<'_> {
         &self,
         schedule: &[ScheduledCase],
     ) -> anyhow::Result<Option<ConnectedEngine>> {
-        let mut plans = schedule.iter().map(|case| &case.plan);
-        let connection = connect_engine_unless_stopped(&self.signals);
-
+        let plans = || schedule.iter().map(|case| &case.plan);
         let needs_engine = self.options.cluster.enforcement.is_on()
-            || plans.clone().any(|plan| !is_kinder_workflow(plan));
+            || plans().any(|plan| !is_kinder_workflow(plan));
+        let may_start_engine = plans().all(|plan| plan.watch.is_some() || is_kinder_workflow(plan));
+        let has_watch = plans().any(|plan| plan.watch.is_some());
+
+        let connection = connect_engine_unless_stopped(&self.signals);
         if needs_engine {
-            let can_wait = plans.all(|plan| plan.watch.is_some() || is_kinder_workflow(plan));
             match connection.await {
-                Err(error) if can_wait && is_engine_absent(&error) => Ok(None),
+                Err(error) if may_start_engine && is_engine_absent(&error) => Ok(None),
                 result => result.map(Some),
             }
-        } else if plans.any(|plan| plan.watch.is_some()) {
+        } else if has_watch {
             let result = timeout(OPTIONAL_ENGINE_TIMEOUT, connection).await;
             Ok(result.ok().and_then(Result::ok))
         } else {

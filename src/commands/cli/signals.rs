@@ -13,8 +13,6 @@ use joinder_system::lock;
 use joinder_system::signal::{CaughtSignal, SignalHandlers};
 use joinder_system::stop::Stop;
 
-/// The default does not listen yet.
-#[derive(Default)]
 pub(super) struct Signals {
     /// The first signal cancels `soft`, which ends the work. The second cancels `hard`, which ends the clean-up too.
     pub(super) stop: Stop,
@@ -27,9 +25,18 @@ impl Signals {
     /// Starts handling SIGINT and SIGTERM in the background: the first one asks the command to stop and clean up, the second one
     /// ends the clean-up too.
     pub(super) fn listen() -> Self {
-        let signals = Self::default();
+        let signals = Self::without_listening();
         signals.start_listening();
         signals
+    }
+
+    /// Signals keep their usual effect until [`Self::start_listening`].
+    pub(super) fn without_listening() -> Self {
+        Self {
+            stop: Stop::new(),
+            first_signal: watch::Sender::new(None),
+            listener: Mutex::default(),
+        }
     }
 
     pub(super) fn start_listening(&self) {

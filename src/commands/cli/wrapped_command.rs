@@ -15,7 +15,8 @@ use joinder_system::{env, process};
 use joinder_tasks::plan::{Plan, PlanOptions, plan_wrapped_command};
 use joinder_tasks::step::Cmd;
 
-const TIME_FOR_REPORTS: Duration = Duration::from_secs(5);
+/// Counts from a signal.
+const REPORT_TIMEOUT: Duration = Duration::from_secs(5);
 
 pub(super) fn plan(program: &str, args: &[String], options: &PlanOptions) -> Result<Plan, Failure> {
     if program.contains(char::is_whitespace) && !program.contains('/') {
@@ -58,9 +59,9 @@ pub(super) async fn listen_for_signals_after_command(events: &Bus, signals: &Sig
 }
 
 /// The summary goes where the job's output went, whose reader may have stalled. A signal must still end joinder then.
-pub(super) async fn wait_until_given_up(signals: &Signals) {
+pub(super) async fn wait_for_report_timeout(signals: &Signals) {
     signals.stop.soft.cancelled().await;
-    sleep(TIME_FOR_REPORTS).await;
+    sleep(REPORT_TIMEOUT).await;
 }
 
 /// The exit code of the wrapped command, if it has failed.

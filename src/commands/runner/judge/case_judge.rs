@@ -104,9 +104,11 @@ impl Judge {
             Event::Watched {
                 notice: WatchNotice::Attached { existed, .. },
             } => {
-                if std::mem::replace(&mut self.is_cluster_older_than_job, *existed) {
+                if self.is_cluster_older_than_job {
                     self.forget_replaced_cluster();
                 }
+                self.is_cluster_older_than_job = *existed;
+
                 for finding in &mut self.findings_of_deleted_cluster {
                     (self.checker).mark_as_earlier_cluster(&mut finding.verdict.judgement);
                 }
