@@ -38,8 +38,14 @@ const FLAGS_DELAY: Duration = Duration::from_secs(1);
 pub(super) struct NoAlarm {
     status_count: u64,
     last_status_seq: u64,
-    /// When each alarm that a member reports was raised, by its text.
-    raised: BTreeMap<String, TimeRange>,
+    /// The alarms that members report, by their text.
+    raised: BTreeMap<String, RaisedAlarm>,
+}
+
+struct RaisedAlarm {
+    began: TimeRange,
+    /// The first sample that has it.
+    seq: u64,
 }
 
 impl Rule for NoAlarm {
@@ -68,32 +74,30 @@ impl Rule for NoAlarm {
             .or_else(|| sample.time_since_last_answer());
         for alarm in status.errors.iter().filter(|it| Alarm::parse(it).is_some()) {
             let began = since_last_answer.unwrap_or_else(|| context.recent_past());
-            self.raised.entry(alarm.clone()).or_insert(began);
-        }
-
-        // The verdict names the quota, which a restart may have changed.
-        if last_outage.is_some_and(|outage| sample.observed_at.since(outage.end) < FLAGS_DELAY) {
-            return Ok(());
+            let seq = record.seq;
+            (self.raised.entry(alarm.clone())).or_insert(RaisedAlarm { began, seq });
         }
 
         // The older ones have had their ruling.
-        let reported = self
-            .raised
-            .iter()
-            .filter(|(it, _)| status.errors.contains(it));
-        match reported.max_by_key(|(_, began)| began.end) {
-            Some((alarm, began)) => {
-                let owner = find_owner(alarm, state).unwrap_or(node);
-                // A new member may raise it before its first status, and has the same database then.
-                let size = state.last_status(owner).unwrap_or(status).db_size;
-                let quota = (state.nodes.get(owner)).and_then(|node| node.etcd_config?.quota_bytes);
-                let actual = format!("{owner}: {}", describe_alarm(alarm, size, quota));
-                Err(Violation::new(actual, [record.seq], *began)
-                    .involving([owner])
-                    .showing(Harm::Alarm))
-            }
-            None => Ok(()),
+        let reported = (self.raised.iter()).filter(|(it, _)| status.errors.contains(it));
+        let Some((alarm, raised)) = reported.max_by_key(|(_, raised)| raised.began.end) else {
+            return Ok(());
+        };
+
+        let owner = find_owner(alarm, state).unwrap_or(node);
+        // A new member may raise it before its first status, and has the same database then.
+        let size = state.last_status(owner).unwrap_or(status).db_size;
+        let quota = (state.nodes.get(owner)).and_then(|node| node.etcd_config?.quota_bytes);
+        let actual = format!("{owner}: {}", describe_alarm(alarm, size, quota));
+        let violation = Violation::new(actual, [raised.seq], raised.began)
+            .involving([owner])
+            .showing(Harm::Alarm);
+
+        // A restart may have changed the quota, which a later report then names.
+        if last_outage.is_some_and(|outage| sample.observed_at.since(outage.end) < FLAGS_DELAY) {
+            return Err(violation.kept_open());
         }
+        Err(violation)
     }
 
     fn final_result(&self, context: &RuleContext) -> RuleResult {
@@ -172,18 +176,17 @@ mod tests {
     }
 
     #[test]
-    fn an_alarm_after_a_restart_waits_for_the_new_flags() {
+    fn an_alarm_right_after_a_restart_counts_even_if_the_case_ends_at_once() {
         let restarted = EventFixture::three_voters()
             .does_not_answer(2)
             .repeat_samples(20)
             .with_error(2, "memberID:2 alarm:NOSPACE ")
             .lists_voters(2, &[1, 2, 3]);
+        let disarmed = restarted.clone().with_error(2, "").repeat_samples(2);
 
-        assert_eq!(restarted.clone().verdict(Invariant::NoAlarm), Verdict::Pass);
-        assert_eq!(
-            restarted.repeat_samples(2).verdict(Invariant::NoAlarm),
-            Verdict::Fail
-        );
+        for events in [restarted.clone(), restarted.repeat_samples(2), disarmed] {
+            assert_eq!(events.verdict(Invariant::NoAlarm), Verdict::Fail);
+        }
     }
 
     #[test]
