@@ -15,7 +15,7 @@ use super::{
 use crate::step::{CaseContext, StepError, transfer_leadership};
 use joinder_agent::Probe;
 use joinder_cluster::node::Node;
-use joinder_cluster::{Cluster, member_status};
+use joinder_cluster::{Cluster, EtcdQueryError, member_status};
 use joinder_model::event::upstream::denial::is_denial;
 use joinder_model::event::{
     DeniedRequest, Event, FindingKind, MemberId, MemberMilestone, ProbeFailure, ProbeResult, Server,
@@ -143,6 +143,11 @@ fn describe_failure(node: &str, last_error: Option<StepError>) -> ProbeFailure {
     }
 }
 
+/// An agent that is lost says nothing about its member.
+async fn is_silent(node: &Node) -> bool {
+    matches!(member_status(node).await, Err(EtcdQueryError::NoStatus(_)))
+}
+
 struct Transfers<'a> {
     prober: Prober<'a>,
     cluster: &'a Cluster,
@@ -155,7 +160,7 @@ impl Transfers<'_> {
         for &member in promoted {
             let node = self.node_of(member)?;
             match self.find_leader(node).await {
-                Err(ProbeFailure::NotCollected(_)) => {
+                Err(ProbeFailure::NotCollected(_)) if is_silent(node).await => {
                     let reason = format!("{} did not respond at the end", node.name);
                     results.push(Err(ProbeFailure::NotApplicable(reason)));
                 }

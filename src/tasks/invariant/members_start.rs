@@ -90,8 +90,8 @@ impl StartAttempt {
         }
     }
 
-    /// Whether no join has run since the member was added, which someone has then done by hand.
-    fn is_before(&self, first_listed: Stamp) -> bool {
+    /// Whether no join has run since the member was added.
+    fn was_added_by_hand(&self, first_listed: Stamp) -> bool {
         self.ended
             .is_none_or(|ended| ended < first_listed.before(LISTING_DELAY))
     }
@@ -229,7 +229,10 @@ impl MembersStart {
         if let Some(node) = state.node_of(member) {
             violation = violation.on_node(node);
             // A runbook sets no deadline, and a kubelet whose own API server lacks etcd can take minutes to start a pod.
-            if member.is_learner && state.has_kubeadm && attempt.is_before(first_listed.time) {
+            if member.is_learner
+                && state.has_kubeadm
+                && attempt.was_added_by_hand(first_listed.time)
+            {
                 violation = violation.kept_open();
             }
         }
