@@ -68,6 +68,12 @@ fn a_certificate_that_nothing_replaces_fails_the_renewal() {
     assert_drill_fails("embedded-kubelet-certificate", "kubelet.conf embeds");
 }
 
+#[test]
+#[ignore = "needs an engine and joinder's images"]
+fn a_kubelet_that_alone_does_not_rotate_fails_the_renewal() {
+    assert_drill_fails("rotation-off-on-one-node", "its rotation is turned off");
+}
+
 fn assert_drill_fails(name: &str, reason: &str) {
     let _room = capacity::reserve_all();
     let artifacts = tempfile::tempdir().expect("a directory");

@@ -100,11 +100,11 @@ async fn request_as_kubelet(drill: &DrilledCluster<'_>, node: &Node) -> Result<C
     let Some(request) = signing_work(drill, node, &name).await? else {
         return Ok(Checked::NotApplicable);
     };
-    if is_rotation_off(Client::local_admin(drill, node), &name).await {
-        return Ok(drill.omit(format!(
-            "the kubelet of {} has requested no certificate, because its configuration turns the rotation off",
-            node.name
-        )));
+    if read_rotation(drill, node).await? == Some(false) {
+        require_no_rotation_on_any_node(drill).await?;
+        return Ok(drill.omit(
+            "no kubelet has requested a certificate, because the configuration turns their rotation off",
+        ));
     }
     if Files::read(node).await?.get("kubelet.conf").is_some() {
         return Err(StepError::Failed(
@@ -123,12 +123,32 @@ async fn request_as_kubelet(drill: &DrilledCluster<'_>, node: &Node) -> Result<C
     kubelet.require(request, problem, GRANT_TIMEOUT).await
 }
 
-/// Flags, patches and files all have a say, so the kubelet itself is asked. If it does not tell, kubeadm's default applies.
-async fn is_rotation_off(client: Client<'_>, node_name: &str) -> bool {
-    let path = format!("/api/v1/nodes/{node_name}/proxy/configz");
-    let reply = client.send(Method::Get, &path).await.unwrap_or_default();
-    let config = &reply["kubeletconfig"];
-    config.is_object() && config["rotateCertificates"] != true
+/// Flags, patches and files all have a say, so the kubelet itself is asked. `None` if it does not tell.
+async fn read_rotation(drill: &DrilledCluster<'_>, node: &Node) -> Result<Option<bool>> {
+    let name = drill.cluster.node_object_name(node).await?;
+    let path = format!("/api/v1/nodes/{name}/proxy/configz");
+    let reply = Client::local_admin(drill, node)
+        .send(Method::Get, &path)
+        .await;
+
+    let config = &reply.unwrap_or_default()["kubeletconfig"];
+    Ok(config
+        .is_object()
+        .then(|| config["rotateCertificates"] == true))
+}
+
+/// What the cluster's configuration turns off is off on all nodes.
+async fn require_no_rotation_on_any_node(drill: &DrilledCluster<'_>) -> Result<()> {
+    for other in &drill.control_planes {
+        if read_rotation(drill, other).await? == Some(true) {
+            return Err(StepError::Failed(format!(
+                "its kubelet will not request a new client certificate\n\
+                 its rotation is turned off, but that of {} is on",
+                other.name
+            )));
+        }
+    }
+    Ok(())
 }
 
 async fn renew_copy(drill: &DrilledCluster<'_>, node: &Node) -> Result<Checked> {

@@ -261,7 +261,7 @@ impl<'a> Client<'a> {
         {
             let reason = error.to_string().replace(name, DRILL_OBJECT_PREFIX);
             return Ok(self.drill.omit(format!(
-                "no {kind} was tried, because the API refuses it: {reason}"
+                "no {kind} was tried while the API refused it: {reason}"
             )));
         }
 
