@@ -113,7 +113,7 @@ impl Summary<'_> {
     fn add_wrapped(&mut self, tone: Tone, label: &str, text: &str) {
         let lines = text.lines();
         let lines: Vec<String> = lines
-            .flat_map(|line| wrap_words(line, MAX_TEXT_WIDTH))
+            .flat_map(|line| wrap_words(&make_printable(line), MAX_TEXT_WIDTH))
             .collect();
         self.add_line(tone, label, &lines.join("\n"));
     }
@@ -362,7 +362,7 @@ impl Summary<'_> {
         for text in describe_denials(case, &self.run.cluster) {
             self.add_wrapped(Tone::Warning, "refused", &text);
         }
-        if case.status() != CaseStatus::Failed
+        if !matches!(case.status(), CaseStatus::Failed | CaseStatus::Stopped)
             && let Some(text) = describe_unchecked(case)
         {
             self.add_wrapped(Tone::Warning, "unchecked", &text);
@@ -400,7 +400,7 @@ impl Summary<'_> {
             if judgement.shows_intended_harm {
                 let harm = case.strip_cluster_name(&judgement.actual);
                 let text = format!("{}: {harm}", judgement.name);
-                self.add_shortened(Tone::Warning, "excused", &text);
+                self.add_wrapped(Tone::Warning, "excused", &text);
             }
         }
     }
