@@ -28,7 +28,7 @@ const LAYERS: [(&str, &[&str]); 5] = [
     (
         "commands",
         &[
-            "split", "pods", "runner", "qualify", "explore", "cli", "fuzzing",
+            "split", "runner", "pods", "qualify", "explore", "cli", "fuzzing",
         ],
     ),
 ];

@@ -76,3 +76,12 @@ pub(super) fn parse_node_version(text: &str) -> anyhow::Result<NodeVersion> {
 pub(super) fn inline_help(error: &impl ErrorWithHelp) -> String {
     format!("{}: {}", error.message(), error.help())
 }
+
+/// Accepts the same texts as Go's `strconv.ParseBool`.
+pub(super) fn parse_go_bool(text: &str) -> anyhow::Result<bool> {
+    match text {
+        "1" | "t" | "T" | "true" | "TRUE" | "True" => Ok(true),
+        "0" | "f" | "F" | "false" | "FALSE" | "False" => Ok(false),
+        _ => bail!("write true or false"),
+    }
+}

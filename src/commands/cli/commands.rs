@@ -6,23 +6,24 @@ use clap::{Parser, Subcommand};
 
 use super::agent::AgentArgs;
 use super::arg_parsers::parse_path;
-use super::args::{
-    CountAs, ExecArgs, JsonOutput, NameArgs, OutputArgs, OutputFormat, RunArgs, VarArgs, WatchArgs,
-    WorkflowArgs,
-};
+use super::args::{CountAs, JsonOutput, NameArgs, OutputArgs, OutputFormat, VarArgs};
 use super::build::{BaseImageArgs, CapiManagersArgs, EtcdImageArgs, NodeImageArgs};
 use super::create::CreateArgs;
+use super::exec_args::ExecArgs;
 use super::explain::ExplainArgs;
 use super::explore::ExploreArgs;
 use super::kinder::action::Do;
 use super::kinder::e2e::{E2eArgs, E2eKubeadmArgs};
+use super::kinder::test_workflow::WorkflowArgs;
 use super::kinder::variant::{ArtifactsArgs, VariantArgs};
 use super::load_images::LoadArgs;
 use super::migrate::MigrateArgs;
 use super::pod::PodCommand;
 use super::qualify_args::QualifyArgs;
+use super::run_args::RunArgs;
 use super::save_and_fork::{ForkArgs, SaveArgs};
 use super::scale::ScaleArgs;
+use super::watch::WatchArgs;
 
 /// Joins control-plane nodes with the real kubeadm in containers, and checks etcd's members, the promotion of learners, and resource use.
 #[derive(Debug, Parser)]

@@ -8,16 +8,19 @@ use tokio::runtime::{self, Runtime};
 
 use super::args::inconclusive_policy;
 use super::commands::{Build, Cli, Command, Create, Delete, Export, Get, Test};
+use super::explore_exit::classify_explore_error;
 use super::get_workflows::get_workflows;
 use super::kinder::{action, e2e, test_workflow, variant};
 use super::pflag::is_help_or_version;
+use super::pods_exit::classify_pods_error;
+use super::qualify_exit::{classify_diff_error, classify_qualify_error};
 use super::run::OutputStyle;
 use super::version_labels::resolve_labels;
 use super::{
-    CommandResult, Exit, InvokedAs, advise, agent, build, cp, create, delete, doctor, exec,
-    explain, explore, export, gc, get, help, kinder, kubeconfig, lint, list_runs, load_images,
-    migrate, parse, pod, qualify, report, run, save_and_fork, scale, schema, stderr, version,
-    watch,
+    CommandResult, Exit, Failure, InvokedAs, advise, agent, build, cp, create, delete, doctor,
+    exec, explain, explore, export, gc, get, help, kinder, kubeconfig, lint, list_runs,
+    load_images, migrate, parse, pod, qualify, report, run, save_and_fork, scale, schema, stderr,
+    version, watch,
 };
 use joinder_agent::kubeadm_watch::SHIM_SUBCOMMAND;
 use joinder_cluster::ServerAddress;
@@ -69,7 +72,15 @@ fn run_to_completion(cli: Cli, invoked_as: InvokedAs) -> CommandResult {
     let result = runtime.block_on(dispatch(cli.command, invoked_as));
     // A blocked read of standard input must not keep the process alive.
     runtime.shutdown_background();
-    result
+    result.map_err(classify_errors_of_tools)
+}
+
+fn classify_errors_of_tools(failure: Failure) -> Failure {
+    failure
+        .classified_by(classify_pods_error)
+        .classified_by(classify_diff_error)
+        .classified_by(classify_qualify_error)
+        .classified_by(classify_explore_error)
 }
 
 /// Builds the async runtime for a command. `joinder agent` gets a single thread, because its tasks are so short that

@@ -5,8 +5,8 @@ use std::io;
 
 use anyhow::bail;
 
-use super::args::ExecArgs;
 use super::connect::attach_cluster;
+use super::exec_args::ExecArgs;
 use super::exec_interactive::UNKNOWN_EXIT_CODE;
 use super::select_nodes::{SelectedNodes, select_container_without_agent, select_nodes};
 use super::signals::connect_engine_unless_stopped;

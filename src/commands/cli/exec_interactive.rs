@@ -12,7 +12,7 @@ use tokio::io::{AsyncWrite, AsyncWriteExt, copy};
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::task::JoinSet;
 
-use super::args::ExecArgs;
+use super::exec_args::ExecArgs;
 use super::{OutputError, stdout};
 use joinder_containers::engine::docker::{DockerEngine, TerminalSize};
 use joinder_containers::engine::timeouts::{QUERY_TIMEOUT, call_with_timeout};

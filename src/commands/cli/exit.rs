@@ -5,9 +5,6 @@ use std::fmt::Write as _;
 use std::io;
 use std::process::ExitCode;
 
-use crate::explore::ExploreError;
-use crate::pods::PodsError;
-use crate::qualify::{DiffError, QualifyError};
 use crate::runner::{
     CaseResult, InconclusivePolicy, LoadError, ResultCode, RunError, SetupError, SubstitutionError,
     TooManyRounds, decide_exit_code,
@@ -68,10 +65,7 @@ impl Exit {
 
     /// Creates a failure with this exit code, whose message shows `error` and its causes.
     pub(super) fn because(self, error: impl Into<anyhow::Error>) -> Failure {
-        Failure {
-            exit: self,
-            message: describe_error("error: ", &error.into()),
-        }
+        Failure::new(self, describe_error("error: ", &error.into()))
     }
 
     pub fn code(self) -> u8 {
@@ -117,21 +111,45 @@ pub(super) struct Failure {
     pub(super) exit: Exit,
     /// As it is printed, with its `error:`.
     pub(super) message: String,
+    /// The error from whose type `exit` follows, if it does.
+    cause: Option<anyhow::Error>,
+}
+
+impl Failure {
+    pub(super) fn new(exit: Exit, message: String) -> Self {
+        let cause = None;
+        Self {
+            exit,
+            message,
+            cause,
+        }
+    }
+
+    /// Lets a tool choose the exit code for a type of error that only it knows.
+    pub(super) fn classified_by<E>(mut self, classify: fn(&E) -> Exit) -> Self
+    where
+        E: Error + Send + Sync + 'static,
+    {
+        if let Some(error) = self.cause.as_ref().and_then(anyhow::Error::downcast_ref) {
+            self.exit = classify(error);
+        }
+        self
+    }
 }
 
 impl<E: Into<anyhow::Error>> From<E> for Failure {
     /// Lets `?` turn any error into a failure, whose exit code depends on the error's type.
     fn from(error: E) -> Self {
         let error = error.into();
-        let exit = classify(&error);
-
-        match error.downcast_ref() {
+        let message = match error.downcast_ref() {
             // This message has an `error:` before each problem already, and needs no further prefix.
-            Some(LoadError::BadFiles(_)) => Self {
-                exit,
-                message: error.to_string(),
-            },
-            _ => exit.because(error),
+            Some(LoadError::BadFiles(_)) => error.to_string(),
+            _ => describe_error("error: ", &error),
+        };
+        Self {
+            exit: classify(&error),
+            message,
+            cause: Some(error),
         }
     }
 }
@@ -164,7 +182,7 @@ pub(super) struct UsageError(pub(super) String);
 pub(super) struct OutputError(#[source] pub(super) io::Error);
 
 /// The exit code of an error, by its type and those of its causes. An error that is not classified here is unexpected.
-fn classify(error: &anyhow::Error) -> Exit {
+pub(super) fn classify(error: &anyhow::Error) -> Exit {
     if let Some(load_error) = error.downcast_ref::<LoadError>() {
         return classify_load_error(load_error);
     }
@@ -176,18 +194,6 @@ fn classify(error: &anyhow::Error) -> Exit {
     }
     if let Some(substitution_error) = error.downcast_ref::<SubstitutionError>() {
         return classify_substitution_error(substitution_error);
-    }
-    if let Some(explore_error) = error.downcast_ref::<ExploreError>() {
-        return classify_explore_error(explore_error);
-    }
-    if let Some(qualify_error) = error.downcast_ref::<QualifyError>() {
-        return classify_qualify_error(qualify_error);
-    }
-    if let Some(diff_error) = error.downcast_ref::<DiffError>() {
-        return classify_diff_error(diff_error);
-    }
-    if let Some(pods_error) = error.downcast_ref::<PodsError>() {
-        return classify_pods_error(pods_error);
     }
 
     if error.is::<UsageError>() || error.is::<TooManyRounds>() {
@@ -213,7 +219,6 @@ fn classify_run_error(error: &RunError) -> Exit {
     match error {
         RunError::CreateRoot(_) | RunError::CreateArtifacts(_) => Exit::BadEnvironment,
         RunError::Replan(_) => Exit::BadFile,
-        RunError::Pods(cause) => classify_pods_error(cause),
     }
 }
 
@@ -223,7 +228,6 @@ fn classify_setup_error(error: &SetupError) -> Exit {
             Exit::BadCommandLine
         }
         SetupError::Substitution(cause) => classify_substitution_error(cause),
-        SetupError::Pods(cause) => classify_pods_error(cause),
         SetupError::Artifacts(_)
         | SetupError::Cluster(_)
         | SetupError::Preflight(_)
@@ -246,90 +250,6 @@ fn classify_substitution_error(error: &SubstitutionError) -> Exit {
         }
         Some(Substitution::ConvertedDocuments { .. }) => Exit::BadFile,
         _ => Exit::BadCommandLine,
-    }
-}
-
-fn classify_pods_error(error: &PodsError) -> Exit {
-    match error {
-        PodsError::BadTemplate(_) | PodsError::AbsolutePath(_) => Exit::BadFile,
-        PodsError::OtherInputs(_) => Exit::BadCommandLine,
-        PodsError::FailedInPod { exit_code, .. } => classify_exit_code_of_pod(*exit_code),
-        PodsError::DynamicBinary
-        | PodsError::OtherArchitecture(_)
-        | PodsError::NoKubectl(_)
-        | PodsError::NoContext(_)
-        | PodsError::Unreachable(_)
-        | PodsError::Kubectl { .. }
-        | PodsError::MissingRights(_)
-        | PodsError::InboxInUse(_)
-        | PodsError::CannotStart { .. }
-        | PodsError::OtherVersion { .. }
-        | PodsError::ConnectionLost { .. }
-        | PodsError::UnusableResult(_)
-        | PodsError::File { .. } => Exit::BadEnvironment,
-    }
-}
-
-/// A pod runs the user's command line with the user's files, so a mistake in those is reported as it would be here.
-fn classify_exit_code_of_pod(exit_code: u8) -> Exit {
-    if exit_code == Exit::BadCommandLine.code() {
-        Exit::BadCommandLine
-    } else if exit_code == Exit::BadFile.code() {
-        Exit::BadFile
-    } else {
-        Exit::BadEnvironment
-    }
-}
-
-fn classify_explore_error(error: &ExploreError) -> Exit {
-    match error {
-        // The user has named a task that cannot be explored, or a folder that belongs to another search.
-        ExploreError::UnknownTask { .. }
-        | ExploreError::UnsuitableTask { .. }
-        | ExploreError::NoPoints { .. }
-        | ExploreError::OtherSearch(_) => Exit::BadCommandLine,
-        ExploreError::FailsWithoutFault { .. } => Exit::Failed,
-        ExploreError::RepeatedSetupFailure { .. }
-        | ExploreError::FolderInUse(_)
-        | ExploreError::DamagedJournal { .. }
-        | ExploreError::File { .. } => Exit::BadEnvironment,
-        // joinder has generated that workflow itself, so this is a bug in joinder.
-        ExploreError::InvalidWorkflow(_) => Exit::Unexpected,
-        ExploreError::Run(cause) => classify(cause),
-    }
-}
-
-fn classify_diff_error(error: &DiffError) -> Exit {
-    match error {
-        DiffError::NotKubeadm { .. }
-        | DiffError::WrongVersion { .. }
-        | DiffError::NoStamp { .. }
-        | DiffError::NoCoverage
-        | DiffError::UnknownScenario(_) => Exit::BadCommandLine,
-        DiffError::Scenarios(_) => Exit::Unexpected,
-        DiffError::Engine(_)
-        | DiffError::Session(_)
-        | DiffError::Covdata(_)
-        | DiffError::Prepare { .. }
-        | DiffError::WriteFile { .. }
-        | DiffError::Stopped => Exit::BadEnvironment,
-    }
-}
-
-fn classify_qualify_error(error: &QualifyError) -> Exit {
-    match error {
-        QualifyError::SameContents { .. }
-        | QualifyError::WrongVersion { .. }
-        | QualifyError::NotTheRelease { .. } => Exit::BadCommandLine,
-        QualifyError::Image(_)
-        | QualifyError::CreateFolder { .. }
-        | QualifyError::OpenFolder { .. }
-        | QualifyError::ShareLock(_)
-        | QualifyError::WaitForLock(_)
-        | QualifyError::ReadLedger(_)
-        | QualifyError::WriteFile { .. }
-        | QualifyError::NoResults(_)
-        | QualifyError::Deliver(_) => Exit::BadEnvironment,
     }
 }
 

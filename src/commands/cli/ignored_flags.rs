@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::args::RunArgs;
+use super::run_args::RunArgs;
 use super::{UsageError, stderr};
 use crate::runner::{ClusterOptions, is_kinder_workflow};
 use joinder_tasks::plan::{ETCD_VERSION_VAR, Plan, Step, VERSION_VAR};

@@ -92,10 +92,7 @@ fn cluster_error_to_failure(error: ClusterError) -> Failure {
                 .iter()
                 .map(|problem| format!("error: {problem}"))
                 .collect();
-            Failure {
-                exit: Exit::BadCommandLine,
-                message: lines.join("\n"),
-            }
+            Failure::new(Exit::BadCommandLine, lines.join("\n"))
         }
     }
 }

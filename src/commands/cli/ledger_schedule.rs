@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use sha2::{Digest, Sha256};
 
-use super::args::RunArgs;
+use super::run_args::RunArgs;
 use crate::runner::{ClusterOptions, ScheduledCase, assignments};
 use joinder_model::ledger::file::{LedgerSchedule, PlannedCase, PlannedCases, RunPart};
 use joinder_model::ledger::short_name;

@@ -39,10 +39,7 @@ pub(super) fn lint(paths: &[PathBuf], vars: &VarArgs) -> CommandResult {
         .into_iter()
         .map(|failure| failure.message)
         .collect();
-    Err(Failure {
-        exit,
-        message: messages.join("\n\n"),
-    })
+    Err(Failure::new(exit, messages.join("\n\n")))
 }
 
 /// Plans all cases of the workflows, and fails with their mistakes if there are any. Otherwise prints their warnings, a line for
@@ -108,10 +105,7 @@ fn lint_config_file(path: &Path) -> CommandResult {
         .as_ref()
         .and_then(ConfigReport::refusals_as_errors)
     {
-        return Err(Failure {
-            exit: Exit::BadFile,
-            message: make_printable(&errors),
-        });
+        return Err(Failure::new(Exit::BadFile, make_printable(&errors)));
     }
 
     // The file is always there, because `args` names it.

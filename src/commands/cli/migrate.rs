@@ -39,10 +39,8 @@ pub(super) fn migrate(args: &MigrateArgs) -> CommandResult {
         Some(_) => Ok(None),
         None => kinder::migrate_workflow(&args.file, &base_plan_options(&[])),
     });
-    let migration = migration.map_err(|problems| Failure {
-        exit: Exit::BadFile,
-        message: problems.to_string(),
-    })?;
+    let migration =
+        migration.map_err(|problems| Failure::new(Exit::BadFile, problems.to_string()))?;
     let Some(Migration { text, notes }) = migration else {
         stderr::print(&format!(
             "{file} is of version 2 already: there is nothing to migrate"

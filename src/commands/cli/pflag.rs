@@ -2,9 +2,10 @@
 
 use std::ffi::OsString;
 
-use anyhow::bail;
 use clap::error::ErrorKind;
 use clap::{Arg, ArgAction, ArgMatches, Command};
+
+use super::arg_parsers::parse_go_bool;
 
 /// Parses a command line, and also accepts two forms that the Go tool kinder accepts: a flag before a subcommand of
 /// `do`, as in `do --name=x kubeadm-init`, and a switch with a value, as in `--verbose=false`.
@@ -99,15 +100,6 @@ fn allow_boolean_value(arg: Arg) -> Arg {
         .default_missing_value("true")
         .value_parser(parse_go_bool)
         .value_name("BOOL")
-}
-
-/// Accepts the same texts as Go's `strconv.ParseBool`.
-pub(super) fn parse_go_bool(text: &str) -> anyhow::Result<bool> {
-    match text {
-        "1" | "t" | "T" | "true" | "TRUE" | "True" => Ok(true),
-        "0" | "f" | "F" | "false" | "FALSE" | "False" => Ok(false),
-        _ => bail!("write true or false"),
-    }
 }
 
 #[cfg(test)]

@@ -7,7 +7,7 @@ use std::time::Duration;
 use anyhow::anyhow;
 use serde_json::{Value, json};
 
-use super::args::{RunArgs, inconclusive_policy};
+use super::args::inconclusive_policy;
 use super::connect::is_engine_absent;
 use super::frontend::CliFrontend;
 use super::ignored_flags::{UsedOptions, check_flags_have_effect, warn_of_flags_without_effect};
@@ -15,16 +15,18 @@ use super::kinder::workflow_output::{self, KinderConsole};
 use super::ledger_schedule::describe_schedule;
 use super::placement::{JobCount, Placement, avoid_subnets_of, files_needed_by};
 use super::planned_addresses::{all_networks_if_subnet_is_taken, print_config_changes};
+use super::pods_exit::classify_pods_error;
+use super::run_args::RunArgs;
 use super::select_cases::load_selected_cases;
 use super::signals::connect_engine_unless_stopped;
 use super::{
     CommandResult, Exit, Failure, InvokedAs, OutputFormat, Signals, UsageError, dry_run,
     list_cases, pause, rerun, stderr, stdout, wrapped_command,
 };
-use crate::pods::{JobRequest, Outbox, PodJob, RunIdentity};
+use crate::pods::{JobRequest, Outbox, PodJob, RunIdentity, check_outputs, collect_cases};
 use crate::runner::{
-    ConnectedEngine, EndedRun, ExtraJob, FailedCases, FolderLayout, LATEST_LINK, LoadError,
-    Recording, RoundOptions, Run, RunError, RunFolder, RunOptions, RunSpec, RunSummary,
+    CaseSender, ConnectedEngine, EndedRun, ExtraJob, FailedCases, FolderLayout, LATEST_LINK,
+    LoadError, Recording, RoundOptions, Run, RunFolder, RunOptions, RunSpec, RunSummary,
     ScheduledCase, SeededCase, check_replaced_programs, is_kinder_workflow, load_workflows,
     refuse_substitutions, renumber, schedule_rounds,
 };
@@ -512,9 +514,10 @@ impl RunCommand<'_> {
         let clusters = cluster_names(&schedule);
         self.execute_and_report(run_id, engine.as_ref(), &clusters, async |run| {
             if needs_jobs {
-                run.execute_in_jobs(schedule, &extra_jobs, outbox).await
+                let sender = outbox.map(|outbox| outbox as &dyn CaseSender);
+                Ok(run.execute_in_jobs(schedule, &extra_jobs, sender).await?)
             } else {
-                run.execute(schedule).await
+                Ok(run.execute(schedule).await?)
             }
         })
         .await
@@ -566,7 +569,7 @@ impl RunCommand<'_> {
     /// Starts the Kubernetes Job, or attaches to it if it is already running, and collects the results of its pods
     /// into one run. Returns the exit code.
     async fn execute_on_pods(&self, request: JobRequest) -> CommandResult {
-        self.options.check_outputs(&request.identity.run_id)?;
+        check_outputs(&self.options, &request.identity.run_id)?;
         let job = PodJob::start(request).await?;
         // The schedule is made again with the Job's seed, which differs from ours if the Job was already running.
         let RunIdentity { run_id, seed } = job.identity();
@@ -579,7 +582,7 @@ impl RunCommand<'_> {
         let local_engine = None;
         let local_clusters = BTreeSet::new();
         self.execute_and_report(run_id, local_engine, &local_clusters, async |run| {
-            let result = run.collect_from_pods(&schedule, &job).await;
+            let result = collect_cases(run, &schedule, &job).await;
             if result.is_err() {
                 // Nobody would collect the results, so the Job is deleted if this process has created it.
                 job.abandon().await;
@@ -599,7 +602,7 @@ impl RunCommand<'_> {
         run_id: &str,
         engine: Option<&ConnectedEngine>,
         cluster_names: &BTreeSet<String>,
-        run_cases: impl AsyncFnOnce(&Run<'_>) -> Result<EndedRun, RunError>,
+        run_cases: impl AsyncFnOnce(&Run<'_>) -> anyhow::Result<EndedRun>,
     ) -> CommandResult {
         let started = Stamp::now();
         // Each run leaves a link to its folder, so without that link the user is probably new.
@@ -624,7 +627,8 @@ impl RunCommand<'_> {
         };
 
         // A case that could not be set up, for example for lack of an image, ends the run, but the reports are still completed.
-        let setup_failure = ended_run.setup_error.map(Failure::from);
+        let setup_failure = (ended_run.setup_error)
+            .map(|error| Failure::from(error).classified_by(classify_pods_error));
         let command_failure = events.read_state(wrapped_command::find_failure);
         let exit = command_failure
             .unwrap_or_else(|| self.exit_code(ended_run.summary, setup_failure.as_ref()));

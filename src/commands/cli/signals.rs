@@ -71,20 +71,21 @@ impl Signals {
     }
 
     fn override_failure_exit(&self, failure: Failure) -> Failure {
-        Failure {
-            exit: self.exit_code_or(failure.exit),
-            message: failure.message,
+        match self.exit_code_of_stop() {
+            Some(exit) => Failure::new(exit, failure.message),
+            None => failure,
         }
     }
 
     /// Returns `exit`, unless the command was interrupted: then the exit code of the signal, or that for an unusable environment.
     pub(super) fn exit_code_or(&self, exit: Exit) -> Exit {
+        self.exit_code_of_stop().unwrap_or(exit)
+    }
+
+    fn exit_code_of_stop(&self) -> Option<Exit> {
         let signal = *self.first_signal.borrow();
-        match signal {
-            Some(signal) => Exit::Signal(signal),
-            None if self.is_aborted() => Exit::BadEnvironment,
-            None => exit,
-        }
+        let abort = self.stop.abort.reason().map(|_| Exit::BadEnvironment);
+        signal.map(Exit::Signal).or(abort)
     }
 
     /// Turns the result of a command's work into the command's result. After a signal or an abort, the exit code tells
@@ -95,11 +96,6 @@ impl Signals {
     ) -> CommandResult {
         let exit = self.set_exit_code_on_error(result)?;
         Ok(self.exit_code_or(exit))
-    }
-
-    /// Whether the command was stopped because its environment is unusable.
-    fn is_aborted(&self) -> bool {
-        self.stop.abort.reason().is_some()
     }
 }
 

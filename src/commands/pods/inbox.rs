@@ -10,11 +10,9 @@ use tar::EntryType;
 
 use super::delivery::Delivery;
 use super::error::PodsError;
+use crate::runner::IN_PROGRESS_FOLDER;
 use joinder_model::ledger::file::LedgerWriter;
 use joinder_system::append_log::{AppendLog, LogCursor};
-
-/// The subfolder of the artifacts for files that are only needed until all results are merged.
-pub(crate) const IN_PROGRESS_FOLDER: &str = "in-progress";
 
 pub(crate) struct Inbox {
     folder: PathBuf,

@@ -90,7 +90,7 @@ impl PodFolder {
 }
 
 /// Rewrites each path of a pod's artifact in `text` to the path of its copy in `folder` on the user's machine.
-pub(crate) fn with_local_paths(text: &str, folder: &Path) -> String {
+pub(super) fn with_local_paths(text: &str, folder: &Path) -> String {
     let in_pod = PodFolder(MOUNT_PATH.into()).artifacts();
     text.replace(&in_pod.display().to_string(), &folder.display().to_string())
 }

@@ -14,7 +14,7 @@ use super::kubeadm_diff::StepRecorder;
 use super::kubeadm_result::KUBEADM_DIFF_FILE;
 use super::page::Page;
 use super::test_definition::Test;
-use crate::pods::IN_PROGRESS_FOLDER;
+use crate::runner::IN_PROGRESS_FOLDER;
 use crate::runner::{ARTIFACTS_ROOT, check_file_names_are_free};
 use joinder_model::event::UsedImage;
 use joinder_system::file::write_atomic;

@@ -16,10 +16,10 @@ use super::kinder_case::is_kinder_workflow;
 use super::merge::own_record_folder;
 use super::recording::Recording;
 use super::run::{EndedRun, Run, RunError, RunSummary};
+use super::run_files::IN_PROGRESS_FOLDER;
 use super::run_folder::RunFolder;
 use super::schedule::{ScheduledCase, SeededCase};
 use super::setup_error::SetupError;
-use crate::pods::{IN_PROGRESS_FOLDER, Outbox};
 use joinder_model::event::Event;
 use joinder_model::record::EVENTS_FILE;
 use joinder_model::state::Bus;
@@ -27,6 +27,11 @@ use joinder_report::{Activities, ArtifactsWriter, Reporter};
 use joinder_system::random;
 use joinder_system::secret::mask;
 use joinder_tasks::plan::Plan;
+
+/// Sends the results of a run's cases to the machine that collects them.
+pub(crate) trait CaseSender {
+    fn send_case(&self, number: usize, artifacts: &[PathBuf]) -> io::Result<()>;
+}
 
 /// The cases of a run, planned for the clusters of one more job.
 pub(crate) struct ExtraJob {
@@ -96,7 +101,7 @@ struct SharedState<'a> {
     run_folder: &'a RunFolder,
     ledger: Option<&'a Path>,
     /// Gets each case, if this process is a part of a Job.
-    outbox: Option<&'a Outbox>,
+    outbox: Option<&'a dyn CaseSender>,
     activities: Activities,
     progress: RefCell<Progress>,
 }
@@ -116,7 +121,7 @@ impl Run<'_> {
         &self,
         mut schedule: Vec<ScheduledCase>,
         extra_jobs: &[ExtraJob],
-        outbox: Option<&Outbox>,
+        outbox: Option<&dyn CaseSender>,
     ) -> Result<EndedRun, RunError> {
         let folder = self.prepare_folder(&mut schedule)?;
         // The ledger, if the run needs one, gets a line for each result.
@@ -154,7 +159,7 @@ impl Run<'_> {
         let progress = shared.progress.into_inner();
         Ok(EndedRun {
             summary: progress.summary,
-            setup_error: progress.first_error,
+            setup_error: progress.first_error.map(Into::into),
             ledger,
             recording,
         })
@@ -218,7 +223,7 @@ impl SharedState<'_> {
         let summary = &mut self.progress.borrow_mut().summary;
         // This reads the record from `record_folder`.
         self.run
-            .merge_case(case, self.run_folder, summary)
+            .merge_case(case, self.run_folder, summary, &str::to_owned)
             .map_err(SetupError::Artifacts)?;
         fs::remove_dir_all(&record_folder).map_err(SetupError::Artifacts)
     }
@@ -228,13 +233,11 @@ impl SharedState<'_> {
         &self,
         case: &ScheduledCase,
         record_folder: &Path,
-        outbox: &Outbox,
+        outbox: &dyn CaseSender,
     ) -> io::Result<()> {
         let mut artifacts = self.artifacts_of(case)?;
         artifacts.push(record_folder.to_owned());
-        // Only `joinder explore` keeps a journal.
-        let journal_lines = Vec::new();
-        outbox.send(&case.number.to_string(), journal_lines, &artifacts)
+        outbox.send_case(case.number, &artifacts)
     }
 
     /// Runs a case with its own event bus, so that its events do not mix with those of other jobs, and records them in

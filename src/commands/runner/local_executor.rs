@@ -107,7 +107,7 @@ impl LocalExecutor<'_> {
         let artifacts_error = ended.recording.finish(exit_code, duration).await;
 
         if let Some(error) = ended.setup_error {
-            return Err(error.into());
+            return Err(error);
         }
         if let Some(error) = artifacts_error {
             return Err(error.into());

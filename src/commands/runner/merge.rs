@@ -9,9 +9,9 @@ use std::path::{Path, PathBuf};
 use super::judge::CaseResult;
 use super::recording::{Recording, recorded_result};
 use super::run::{Run, RunError, RunSummary};
+use super::run_files::IN_PROGRESS_FOLDER;
 use super::run_folder::RunFolder;
 use super::schedule::ScheduledCase;
-use crate::pods::{IN_PROGRESS_FOLDER, with_local_paths};
 use joinder_model::event::{Event, EventRecord};
 use joinder_model::record::{EndEvent, describe_damage, read_events};
 use joinder_report::{Activities, ArtifactsWriter, Reporter};
@@ -27,7 +27,7 @@ pub(super) fn own_record_folder(run_folder: &Path, case: &ScheduledCase) -> Path
 impl Run<'_> {
     /// Starts to show and write the events of a run whose cases run separately, in jobs or in pods, and are added to it
     /// when they have ended. `activities` says what each job or pod is doing, for the progress display.
-    pub(super) fn start_merged_recording(
+    pub(crate) fn start_merged_recording(
         &self,
         folder: &RunFolder,
         activities: &Activities,
@@ -48,12 +48,14 @@ impl Run<'_> {
         Ok(recording)
     }
 
-    /// Appends the record of a case that has ended to that of the run, and adds its result to `summary`.
-    pub(super) fn merge_case(
+    /// Appends the record of a case that has ended to that of the run, and adds its result to `summary`. `localize` rewrites the
+    /// paths in a note that another machine has written.
+    pub(crate) fn merge_case(
         &self,
         case: &ScheduledCase,
         folder: &RunFolder,
         summary: &mut RunSummary,
+        localize: &dyn Fn(&str) -> String,
     ) -> io::Result<()> {
         let record = read_all_events(&own_record_folder(folder.path(), case))?;
         let Some(RecordedCase { mut events, result }) = RecordedCase::cut_from(record) else {
@@ -70,7 +72,7 @@ impl Run<'_> {
         self.use_local_file_and_command(case_started, case);
         for entry in &mut events {
             if let Event::Note { text } = &mut entry.event {
-                *text = with_local_paths(text, folder.path());
+                *text = localize(text);
             }
         }
 

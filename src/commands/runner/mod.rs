@@ -2,7 +2,7 @@
 //!
 //! `run.rs` runs all cases, `case.rs` one of them, and `task.rs` one task. `judge/` gives the verdicts.
 //! `run_spec.rs` describes the run of one case, and other commands hand that to an executor (`executor.rs`).
-//! `jobs.rs` runs several cases at once, `on_pods.rs` collects them from pods, and `merge.rs` combines their records.
+//! `jobs.rs` runs several cases at once, and `merge.rs` combines their records.
 
 mod case;
 mod case_diagnostics;
@@ -23,7 +23,6 @@ mod kinder_case;
 mod load_workflows;
 mod local_executor;
 mod merge;
-mod on_pods;
 mod options;
 mod pause;
 mod recording;
@@ -71,7 +70,7 @@ pub(crate) use frontend::{Frontend, PreflightError};
 pub(crate) use images::{
     describe_node_image, external_etcd_image, provide_images, unpublished_needs,
 };
-pub(crate) use jobs::ExtraJob;
+pub(crate) use jobs::{CaseSender, ExtraJob};
 pub(crate) use kinder_case::is_kinder_workflow;
 pub(crate) use load_workflows::pass_offline_to_commands;
 pub(crate) use load_workflows::{
@@ -81,7 +80,7 @@ pub(crate) use local_executor::LocalExecutor;
 pub(crate) use options::{FolderLayout, RoundOptions, RunOptions};
 pub(crate) use recording::{CaseStart, Recording};
 pub(crate) use run::{EndedRun, Run, RunError, RunSummary};
-pub(crate) use run_files::check_file_names_are_free;
+pub(crate) use run_files::{IN_PROGRESS_FOLDER, check_file_names_are_free};
 pub(crate) use run_folder::{ARTIFACTS_ROOT, LATEST_LINK, RunFolder};
 pub(crate) use run_spec::assignments;
 pub(crate) use schedule::{ScheduledCase, SeededCase, TooManyRounds, renumber, schedule_rounds};

@@ -20,7 +20,6 @@ use super::schedule::ScheduledCase;
 use super::setup_error::SetupError;
 use super::starvation::record_starvation_during;
 use super::watched_cluster::WatchContext;
-use crate::pods::PodsError;
 use joinder_cluster::ClusterImages;
 use joinder_containers::engine::label::Lifetime;
 use joinder_model::event::Event;
@@ -41,8 +40,6 @@ pub(crate) enum RunError {
     /// A workflow in kinder's language could not be planned again for its own folder.
     #[error("{0}")]
     Replan(Problems),
-    #[error(transparent)]
-    Pods(#[from] PodsError),
 }
 
 pub(crate) struct Run<'a> {
@@ -61,7 +58,7 @@ pub(crate) struct Run<'a> {
 pub(crate) struct EndedRun {
     pub(crate) summary: RunSummary,
     /// Why the run ended before one of its cases.
-    pub(crate) setup_error: Option<SetupError>,
+    pub(crate) setup_error: Option<anyhow::Error>,
     pub(crate) ledger: Option<PathBuf>,
     pub(crate) recording: Recording,
 }
@@ -78,7 +75,7 @@ pub(crate) struct RunSummary {
 
 impl RunSummary {
     /// A run only passes once each of these cases has a result.
-    pub(super) fn requiring(schedule: &[ScheduledCase]) -> Self {
+    pub(crate) fn requiring(schedule: &[ScheduledCase]) -> Self {
         Self {
             worst: ResultCode::Passed,
             missing_count: schedule.len(),
@@ -90,7 +87,7 @@ impl RunSummary {
         self.missing_count += 1;
     }
 
-    pub(super) fn add_leftovers(&mut self) {
+    pub(crate) fn add_leftovers(&mut self) {
         self.worst = self.worst.max(ResultCode::Leftovers);
     }
 
@@ -133,7 +130,7 @@ impl Run<'_> {
         let setup_error = self.run_cases(&schedule, &folder, &mut summary).await.err();
         Ok(EndedRun {
             summary,
-            setup_error,
+            setup_error: setup_error.map(Into::into),
             ledger,
             recording,
         })
@@ -305,7 +302,7 @@ impl Run<'_> {
     }
 
     /// Whether no more cases may start, because the run was stopped, `--until-fail` has found its failure, or a cluster is kept.
-    pub(super) fn should_end_early(&self, summary: RunSummary) -> bool {
+    pub(crate) fn should_end_early(&self, summary: RunSummary) -> bool {
         self.has_found_wanted_failure(summary)
             || self.stop.soft.is_cancelled()
             || self.find_cluster_kept_in_pause().is_some()
@@ -319,7 +316,7 @@ impl Run<'_> {
     }
 
     /// Whether the run has `--until-fail`, and a case has failed.
-    pub(super) fn has_found_wanted_failure(&self, summary: RunSummary) -> bool {
+    pub(crate) fn has_found_wanted_failure(&self, summary: RunSummary) -> bool {
         self.options.rounds.until_fail && summary.worst == ResultCode::Failed
     }
 

@@ -8,7 +8,6 @@ use std::io::{self, BufRead, Read};
 use std::path::{Path, PathBuf};
 
 use super::schedule::ScheduledCase;
-use crate::pods::IN_PROGRESS_FOLDER;
 use joinder_cluster::KubeconfigFile;
 use joinder_model::event::{ClusterWatch, Event, EventRecord};
 use joinder_model::record::{EVENTS_FILE, events_file, read_events};
@@ -16,6 +15,8 @@ use joinder_report::ArtifactsWriter;
 use joinder_system::input;
 use joinder_tasks::plan::Step;
 
+/// The subfolder of the artifacts for files that are only needed until all results are merged.
+pub(crate) const IN_PROGRESS_FOLDER: &str = "in-progress";
 const JUNIT_FILE: &str = "junit_runner.xml";
 const KUBECONFIGS: [&str; 2] = ["kubeconfig", "management.kubeconfig"];
 const KINDER_LANGUAGE: u32 = 1;

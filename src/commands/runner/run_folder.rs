@@ -104,7 +104,7 @@ impl RunFolder {
 
     /// Creates the folder of a case, which is in use until the returned file is closed. Errors are left to the writer of
     /// the logs, which reports them.
-    pub(super) fn claim_for_case(&self, case: &ScheduledCase) -> Option<File> {
+    pub(crate) fn claim_for_case(&self, case: &ScheduledCase) -> Option<File> {
         if case.is_only_case() {
             return None;
         }

@@ -5,7 +5,6 @@ use std::path::PathBuf;
 
 use super::frontend::PreflightError;
 use super::substitutions::SubstitutionError;
-use crate::pods::PodsError;
 use joinder_cluster::CreateError;
 use joinder_cluster::kubeadm::overrides::PatchError;
 use joinder_containers::image::ImageError;
@@ -17,8 +16,6 @@ use joinder_tasks::step::VersionGapError;
 pub(crate) enum SetupError {
     #[error("the artifacts are incomplete: {0}")]
     Artifacts(std::io::Error),
-    #[error(transparent)]
-    Pods(PodsError),
     #[error(transparent)]
     Cluster(#[from] CreateError),
     #[error(transparent)]

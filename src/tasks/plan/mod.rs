@@ -46,6 +46,5 @@ pub use options::{
 };
 pub use task::{Group, Step, Task};
 pub use types::Plan;
-pub use types::{Language, UnsupportedPlan};
-pub use upgrades::VersionChange;
+pub use types::{Language, UnsupportedPlan, VersionChange};
 pub use wrapped_command::plan_wrapped_command;

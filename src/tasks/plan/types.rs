@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
-use super::{Step, Task, VersionChange};
+use super::{Step, Task};
 use crate::expect::{KnownBad, list_log_queries};
 use crate::invariant::{CaseSetup, Invariants};
 use crate::step::Order;
@@ -56,6 +56,13 @@ pub enum UnsupportedPlan {
         task_name: String,
         cause: VersionError,
     },
+}
+
+/// The versions of Kubernetes before and after an upgrade.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct VersionChange {
+    pub from: String,
+    pub to: String,
 }
 
 /// One case of a workflow.

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use serde_json::Value;
 
-use super::{Step, Task};
+use super::{Step, Task, VersionChange};
 use crate::fault::Fault;
 use joinder_cluster::Topology;
 use joinder_cluster::node::Role;
@@ -16,21 +16,12 @@ const BASE_TIME: Duration = Duration::from_mins(5);
 const TIME_PER_CONTROL_PLANE: Duration = Duration::from_mins(5);
 const TIME_PER_WORKER: Duration = Duration::from_mins(2);
 
-/// The versions of Kubernetes before and after an upgrade.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct VersionChange {
-    pub from: String,
-    pub to: String,
-}
-
-impl VersionChange {
-    pub(super) fn of_first_upgrade(spec: &ClusterSpec, tasks: &[Task]) -> Option<Self> {
-        let from = spec.kubernetes.as_deref();
-        Some(Self {
-            from: from.unwrap_or(kubernetes_minor()).to_owned(),
-            to: find_first_target(tasks)?.to_owned(),
-        })
-    }
+pub(super) fn find_first_change(spec: &ClusterSpec, tasks: &[Task]) -> Option<VersionChange> {
+    let from = spec.kubernetes.as_deref();
+    Some(VersionChange {
+        from: from.unwrap_or(kubernetes_minor()).to_owned(),
+        to: find_first_target(tasks)?.to_owned(),
+    })
 }
 
 pub(super) fn find_first_target(tasks: &[Task]) -> Option<&str> {

@@ -3,10 +3,39 @@
 use std::path::PathBuf;
 
 use anyhow::anyhow;
+use clap::Args;
 
-use crate::cli::args::{ClusterArgs, DisplayArgs, RunArgs, WorkflowArgs};
+use crate::cli::args::{ClusterArgs, DisplayArgs};
 use crate::cli::run::{self, OutputStyle};
+use crate::cli::run_args::RunArgs;
 use crate::cli::{CommandResult, Exit, stderr};
+use crate::runner::Enforcement;
+
+#[derive(Debug, Args)]
+#[command(
+    after_help = "Supports workflow files of version 1 and 2.\n\nExamples:\n  joinder test workflow regular-1.36.yaml\n  joinder test workflow regular-1.36.yaml \"$ARTIFACTS\" --verbose"
+)]
+pub(crate) struct WorkflowArgs {
+    /// The workflow file
+    config: PathBuf,
+    /// Directory for logs and JUnit files, created if missing [default: the workflow's or $ARTIFACTS, else a new ./kinder-test-workflow*]
+    // a String because clap rejects empty paths, and kinder accepts them
+    artifacts: Option<String>,
+    /// Print the plan without running anything
+    #[arg(long)]
+    dry_run: bool,
+    /// Also show the output of the tasks
+    #[arg(long, short)]
+    verbose: bool,
+    /// Accepted for kinder's sake; after a failure, only cleanup tasks run in any case
+    #[arg(long)]
+    exit_on_task_error: bool,
+    /// Name of the cluster to watch [default: the one that the commands create]
+    #[arg(long)]
+    name: Option<String>,
+    #[command(flatten)]
+    enforcement: Enforcement,
+}
 
 /// Runs one workflow file as `joinder run` does, but with kinder's output and exit codes.
 pub(crate) async fn run_workflow(args: WorkflowArgs) -> CommandResult {

@@ -9,9 +9,9 @@ use clap::Args;
 use clap::error::ErrorKind;
 
 use super::shell_words::split_words;
-use crate::cli::args::RunArgs;
 use crate::cli::commands::Command;
 use crate::cli::parse::parse;
+use crate::cli::run_args::RunArgs;
 use crate::cli::{UsageError, stderr};
 use crate::runner::{ClusterOptions, FailedCases};
 use joinder_model::text::make_printable;

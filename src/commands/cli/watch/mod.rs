@@ -3,4 +3,4 @@
 mod snapshot;
 mod watcher;
 
-pub(super) use watcher::watch;
+pub(super) use watcher::{WatchArgs, watch};

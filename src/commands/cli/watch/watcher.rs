@@ -5,10 +5,11 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
+use clap::Args;
 use tokio::time::{Instant, MissedTickBehavior, interval};
 
 use super::snapshot::take_snapshot;
-use crate::cli::args::{JsonOutput, WatchArgs};
+use crate::cli::args::{JsonOutput, NameArgs};
 use crate::cli::signals::open_engine_client;
 use crate::cli::{CommandResult, Exit, Signals, stderr, stdout};
 use joinder_cluster::node::{Node, Role, path};
@@ -23,6 +24,21 @@ use joinder_system::stop::Stop;
 const UPDATE_INTERVAL: Duration = Duration::from_secs(1);
 /// How long the first output waits for nodes to answer.
 const FIRST_OUTPUT_TIMEOUT: Duration = Duration::from_secs(4);
+
+#[derive(Debug, Args)]
+#[command(
+    after_help = "Works with any of joinder's clusters, even while another run uses it. On a terminal the view is updated in place; otherwise each change is printed. docs/reference/watch.md describes the JSON.\n\nExamples:\n  joinder watch\n  joinder watch --name b --once\n  joinder watch -o json | jq -c '[.at, .leader, .slot.holder]'"
+)]
+pub(crate) struct WatchArgs {
+    #[command(flatten)]
+    cluster: NameArgs,
+    /// Print the current state once and exit
+    #[arg(long)]
+    once: bool,
+    /// Print one line of JSON per second [default: text]
+    #[arg(long, short)]
+    output: Option<JsonOutput>,
+}
 
 /// Runs `joinder watch`: shows the state of a running cluster until a signal arrives or the cluster is deleted.
 pub(crate) async fn watch(args: &WatchArgs) -> CommandResult {

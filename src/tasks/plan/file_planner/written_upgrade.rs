@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use super::MatrixPlanner;
 use crate::plan::case_planner::Workflow;
 use crate::plan::options::VERSION_VAR;
-use crate::plan::types::Plan;
-use crate::plan::upgrades::{self, VersionChange};
+use crate::plan::types::{Plan, VersionChange};
+use crate::plan::upgrades;
 use crate::step::version_begins_with;
 use joinder_model::workflow::expand::{Combination, RawText};
 use joinder_model::workflow::file;
@@ -51,6 +51,6 @@ impl MatrixPlanner<'_> {
         self.options.labels.replace_in(&mut root, ignored);
 
         let workflow: Workflow = file::decode(&root, ignored).value?;
-        VersionChange::of_first_upgrade(&workflow.cluster, &workflow.tasks)
+        upgrades::find_first_change(&workflow.cluster, &workflow.tasks)
     }
 }

@@ -413,16 +413,18 @@ mod tests {
     use clap::Parser;
 
     use super::*;
-    use crate::cli::commands::{Cli, Command};
+
+    #[derive(Parser)]
+    struct DoCommand {
+        #[command(subcommand)]
+        action: Do,
+    }
 
     /// Parses what follows `joinder do`.
     fn parse_action(line: &str) -> (KinderAction, DoArgs) {
-        let words = ["joinder", "do"].into_iter().chain(line.split_whitespace());
-        let cli = Cli::try_parse_from(words).unwrap_or_else(|error| panic!("{error}"));
-        let Command::Do(command) = cli.command else {
-            panic!("{cli:?}")
-        };
-        command.into_parts()
+        let words = ["do"].into_iter().chain(line.split_whitespace());
+        let command = DoCommand::try_parse_from(words).unwrap_or_else(|error| panic!("{error}"));
+        command.action.into_parts()
     }
 
     fn parse_options(line: &str) -> anyhow::Result<ActionOptions> {
@@ -508,9 +510,9 @@ mod tests {
         );
         assert_eq!(options.wait, Duration::from_secs(90));
 
-        let without_unit = ["joinder", "do", "kubeadm-init", "--wait", "90"];
+        let without_unit = ["do", "kubeadm-init", "--wait", "90"];
         assert!(
-            Cli::try_parse_from(without_unit).is_err(),
+            DoCommand::try_parse_from(without_unit).is_err(),
             "a length of time has a unit"
         );
     }

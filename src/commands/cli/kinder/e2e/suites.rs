@@ -7,8 +7,8 @@ use clap::{ArgAction, Args};
 
 use super::flags::Flags;
 use super::programs::{KubeRoot, find_kubernetes_sources};
+use crate::cli::arg_parsers::parse_go_bool;
 use crate::cli::args::NameArgs;
-use crate::cli::pflag::parse_go_bool;
 use crate::cli::signals::connect_engine_unless_stopped;
 use crate::cli::{CommandResult, EnvironmentError, Exit, Failure, Signals, kinder};
 use joinder_containers::engine::label;
