@@ -52,7 +52,7 @@ manifest() { sed -n "s/^$1 = \"\(.*\)\"$/\1/p" "$ROOT/Cargo.toml" | sed -n 1p; }
 # json_text KEY FILE: without jq, which may not be installed yet
 json_text() { sed -n "s/.*\"$1\": *\"\([^\"]*\)\".*/\1/p" "$2" 2>/dev/null || true; }
 
-# The engine that joinder takes (src/containers/engine/docker/endpoint.rs): DOCKER_HOST, else that of Docker's context, else a usual socket.
+# The engine that joinder takes (src/core/containers/engine/docker/endpoint.rs): DOCKER_HOST, else that of Docker's context, else a usual socket.
 engine_address() {
   local config=${DOCKER_CONFIG:-${HOME:-/root}/.docker} context address
   context=${DOCKER_CONTEXT:-$(json_text currentContext "$config/config.json")}
@@ -99,7 +99,7 @@ build_joinder() {
 joinder_path() { jq -r 'select(.reason == "compiler-artifact" and .target.name == "joinder") | .executable // empty' "$LOGS/joinder.json"; }
 
 # default_version KUBERNETES|ETCD: what `joinder build node-image` builds
-default_version() { sed -n "s/^pub const $1: &str = \"\(.*\)\";$/\1/p" "$ROOT/src/containers/image/default_versions.rs"; }
+default_version() { sed -n "s/^pub const $1: &str = \"\(.*\)\";$/\1/p" "$ROOT/src/core/containers/image/default_versions.rs"; }
 
 has_image() { engine "/images/$1/json" >/dev/null 2>&1; }
 

@@ -3,5 +3,5 @@
 use std::process::ExitCode;
 
 fn main() -> ExitCode {
-    joinder::cli::main().into()
+    joinder::main().into()
 }

@@ -6,12 +6,12 @@ mod files;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use crate::files::files_below;
 
 /// The crates that have layers, each with its directories from the lowest one up. The rest of such a crate is below them all.
-const LAYERS: [(&str, &[&str]); 5] = [
+const LAYERS: [(&str, &[&str]); 6] = [
     (
         "model",
         &["event", "state", "text", "workflow", "record", "ledger"],
@@ -21,39 +21,47 @@ const LAYERS: [(&str, &[&str]); 5] = [
         "cluster",
         &["kubeadm", "watched", "snapshot", "config_file"],
     ),
+    ("steps", &["fault", "step"]),
+    ("checks", &["expect", "invariant", "plan", "judge"]),
     (
-        "tasks",
-        &["fault", "step", "expect", "invariant", "plan", "kinder"],
-    ),
-    (
-        "commands",
-        &[
-            "split", "runner", "pods", "qualify", "explore", "cli", "fuzzing",
-        ],
+        "run",
+        &["planner", "kinder_language", "split", "runner", "replay"],
     ),
 ];
 
 /// Those that read what cargo puts into their environment.
-const BUILD_SCRIPTS: [&str; 2] = ["commands/build.rs", "system/build_packer.rs"];
+const BUILD_SCRIPTS: [&str; 3] = [
+    "cli/build.rs",
+    "core/run/build.rs",
+    "core/system/build_packer.rs",
+];
 
 /// A file with one job stays below this, with its tests. Split a file by its jobs, not by its length.
 const MAX_LINES: usize = 1_200;
 
 struct Source {
-    /// Below `src/`, such as `cluster/node/boot.rs`.
+    /// Below `src/`, such as `core/cluster/node/boot.rs`.
     path: String,
     text: String,
 }
 
 impl Source {
+    /// Such as `cluster/node/boot.rs`.
+    fn path_from_crate(&self) -> &str {
+        let path = self.path.trim_start_matches("core/");
+        path.trim_start_matches("tools/")
+    }
+
     /// Such as `cluster`; `None` for `main.rs`.
     fn crate_name(&self) -> Option<&str> {
-        self.path.split_once('/').map(|(folder, _)| folder)
+        self.path_from_crate()
+            .split_once('/')
+            .map(|(folder, _)| folder)
     }
 
     /// Such as `cluster::node::boot`.
     fn module(&self) -> String {
-        self.path
+        self.path_from_crate()
             .trim_end_matches(".rs")
             .trim_end_matches("/mod")
             .trim_end_matches("/lib")
@@ -189,6 +197,28 @@ fn assert_no_violations(violations: &[String], rule: &str) {
         "{rule}\n  {}",
         violations.join("\n  ")
     );
+}
+
+#[test]
+fn the_core_depends_on_no_tool() {
+    let list_crates = |group: &str| -> Vec<PathBuf> {
+        let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join(group);
+        let entries = fs::read_dir(folder).expect("a folder");
+        entries.flatten().map(|entry| entry.path()).collect()
+    };
+    let (core, tools) = (list_crates("src/core"), list_crates("src/tools"));
+    assert!(!core.is_empty() && !tools.is_empty());
+
+    let mut violations = Vec::new();
+    for folder in &core {
+        let manifest = fs::read_to_string(folder.join("Cargo.toml")).expect("a manifest");
+        for tool in tools.iter().filter_map(|tool| tool.file_name()) {
+            if manifest.contains(&format!("joinder-{}", tool.display())) {
+                violations.push(format!("{} needs {}", folder.display(), tool.display()));
+            }
+        }
+    }
+    assert_no_violations(&violations, "let the core call the tool through a trait:");
 }
 
 #[test]
@@ -374,8 +404,9 @@ fn super_stays_within_a_folder() {
         if source.layer() == 0 {
             continue;
         }
-        // tasks/step/init.rs is two deep in its crate; tasks/step/mod.rs is one deep
-        let file_depth = source.path.matches('/').count() - usize::from(source.is_mod());
+        // steps/step/init.rs is two deep in its crate; steps/step/mod.rs is one deep
+        let file_depth =
+            source.path_from_crate().matches('/').count() - usize::from(source.is_mod());
 
         let mut is_in_tests = false;
         for (number, line) in source.code() {
@@ -432,10 +463,10 @@ fn a_mod_file_describes_its_folder_and_holds_no_logic() {
 fn what_has_one_owner_is_named_only_there() {
     let sources = sources();
     for (word, owner) in [
-        ("bollard", "containers/engine/docker"),
-        ("std::env::var", "system/env.rs"),
-        ("use std::env", "system/env.rs"),
-        ("etcd_client", "agent/etcd/"),
+        ("bollard", "core/containers/engine/docker"),
+        ("std::env::var", "core/system/env.rs"),
+        ("use std::env", "core/system/env.rs"),
+        ("etcd_client", "core/agent/etcd/"),
     ] {
         let violations: Vec<String> = sources
             .iter()

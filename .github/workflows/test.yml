@@ -68,7 +68,7 @@ jobs:
         path: |
           target
           ~/test-cache
-        key: test${{ env.MODE }}-${{ hashFiles('Cargo.lock', 'images/**', 'src/containers/image/default_versions.rs') }}
+        key: test${{ env.MODE }}-${{ hashFiles('Cargo.lock', 'images/**', 'src/core/containers/image/default_versions.rs') }}
         restore-keys: test${{ env.MODE }}-
     - name: Test
       run: |

@@ -13,7 +13,7 @@ kubernetes_module() {
   fail "Kubernetes $1 has not been compiled here. Run: joinder build node-image --kubernetes $1"
 }
 
-# go_in DIR ARGUMENT...: Go with the settings of src/containers/image/build/go_modules.rs. With others, nothing in its build cache would be reused.
+# go_in DIR ARGUMENT...: Go with the settings of src/core/containers/image/build/go_modules.rs. With others, nothing in its build cache would be reused.
 go_in() {
   CGO_ENABLED=0 GOFLAGS='-mod=mod -buildvcs=false -gcflags=all=-dwarf=false' GOGC=400 GOMEMLIMIT=2GiB GOWORK=off GOTOOLCHAIN=auto \
     go -C "$1" "${@:2}"

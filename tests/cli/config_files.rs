@@ -1,4 +1,4 @@
-//! What `--config`, `lint` and `--pod-template` say about users' files. The translation itself is tested in `src/cluster`.
+//! What `--config`, `lint` and `--pod-template` say about users' files. The translation itself is tested in `src/core/cluster`.
 
 use std::fs;
 

@@ -1,4 +1,4 @@
-//! `joinder explain`: what it takes, what it prints, and its exit codes. The causes themselves are tested in `src/diagnosis`.
+//! `joinder explain`: what it takes, what it prints, and its exit codes. The causes themselves are tested in `src/core/diagnosis`.
 
 use std::fs;
 use std::process::Output;

@@ -1,6 +1,6 @@
 //! Exit codes, which are the same in all releases.
 
-use joinder::cli::Exit;
+use joinder_frontend::Exit;
 use joinder_system::signal::CaughtSignal;
 
 use super::support::Folder;

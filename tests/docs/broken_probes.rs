@@ -294,7 +294,7 @@ fn a_failed_command_stops_each_planned_block() {
 /// Also those for which no labelled input has a block.
 #[test]
 fn a_failed_command_stops_each_check_of_the_parts() {
-    let file = read("src/diagnosis/block_parts.sh");
+    let file = read("src/core/diagnosis/repairs/block_parts.sh");
     let parts: BTreeMap<&str, &str> = file
         .split("\n## ")
         .skip(1)

@@ -10,7 +10,14 @@ const READABLE: [&str; 4] = ["/tmp/", "/root/", "$keys/", "<(cat"];
 #[test]
 fn no_shipped_command_gives_curl_a_key_that_it_may_not_read() {
     let file_flag = Regex::new(r#"--(?:cacert|cert|key) "?(\S+)"#).expect("a valid pattern");
-    let directories = ["workflows", "docs", "src/tasks", "src/diagnosis"];
+    let directories = [
+        "workflows",
+        "docs",
+        "src/core/steps",
+        "src/core/checks",
+        "src/tools/kinder",
+        "src/core/diagnosis",
+    ];
 
     let mut files = Vec::new();
     for path in directories

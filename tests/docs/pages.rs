@@ -20,8 +20,8 @@ use std::path::Path;
 use std::process::{Command, Output};
 
 use joinder_model::ledger::merge_ledgers;
-use joinder_tasks::kinder::{plan_workflow_file, plan_workflow_text};
-use joinder_tasks::plan::PlanOptions;
+use joinder_run::kinder_language::{plan_workflow_file, plan_workflow_text};
+use joinder_run::planner::PlanOptions;
 use semver::Version;
 use serde_json::Value;
 

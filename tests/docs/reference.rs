@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use joinder_tasks::expect::Expectations;
+use joinder_checks::expect::Expectations;
 use serde_json::{Value, json};
 
 use crate::language;
@@ -13,14 +13,14 @@ const FAULTS: &str = "docs/reference/faults.md";
 
 const FAULTS_HEAD: &str = "# Faults
 
-<!-- Made from the comments in src/tasks/fault: JOINDER_UPDATE=1 cargo test --test docs up_to_date -->
+<!-- Made from the comments in src/core/steps/fault: JOINDER_UPDATE=1 cargo test --test docs up_to_date -->
 
 What can be broken on purpose while a task of a [workflow](../workflows.md) runs. See also [how faults are injected](fault-injection.md).
 ";
 
 const STEPS_HEAD: &str = "# Steps
 
-<!-- Made from the comments in src/tasks/step: JOINDER_UPDATE=1 cargo test --test docs up_to_date -->
+<!-- Made from the comments in src/core/steps/step: JOINDER_UPDATE=1 cargo test --test docs up_to_date -->
 
 A task of a [workflow](../workflows.md) has exactly one of these steps. One without settings is written as `init: {}`. Relative paths begin at the
 directory in which joinder was started. Durations and sizes need a unit, as in `500ms`, `1h30m` or `300MiB`.
@@ -30,7 +30,7 @@ const EXPECTATIONS: &str = "docs/reference/expectations.md";
 
 const EXPECTATIONS_HEAD: &str = "# Expectations
 
-<!-- Made from the comments in src/tasks/expect: JOINDER_UPDATE=1 cargo test --test docs up_to_date -->
+<!-- Made from the comments in src/core/checks/expect: JOINDER_UPDATE=1 cargo test --test docs up_to_date -->
 
 The keys of `expect` in a task of a [workflow](../workflows.md#expectations). Each is a check that runs after the step. It passes, fails, or is
 inconclusive if joinder could not collect the evidence.
@@ -40,7 +40,7 @@ const FILE: &str = "docs/reference/file.md";
 
 const FILE_HEAD: &str = "# The workflow file
 
-<!-- Made from the comments in src/tasks/plan and src/model/workflow/value: JOINDER_UPDATE=1 cargo test --test docs up_to_date -->
+<!-- Made from the comments in src/core/run/planner and src/core/model/workflow/value: JOINDER_UPDATE=1 cargo test --test docs up_to_date -->
 
 The keys of a [workflow](../workflows.md). Durations and sizes need a unit, as in `500ms`, `1h30m` or `300MiB`.
 ";

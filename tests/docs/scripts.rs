@@ -104,7 +104,7 @@ fn pull_with_docker(docker_script: &str) -> (Output, String) {
     machine.stub("bin/curl", "[ -e ~/pulled ]");
     machine.write("images", "mirror.example/node:v1.2.0\n");
     machine.write(
-        "src/containers/image/default_versions.rs",
+        "src/core/containers/image/default_versions.rs",
         "pub const KUBERNETES: &str = \"v1.2.3\";\n",
     );
 

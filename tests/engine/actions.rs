@@ -7,11 +7,11 @@ use joinder_cluster::kubeadm::overrides::{CopyCerts, DiscoveryMode, KubeadmOverr
 use joinder_cluster::node::PatchFile;
 use joinder_containers::engine::ContainerEngine;
 use joinder_containers::engine::label::Labels;
+use joinder_kinder::action::{ActionError, ActionOptions, KinderAction, run_action};
 use joinder_model::event::Event;
 use joinder_model::state::Bus;
+use joinder_steps::step::Order;
 use joinder_system::stop::Stop;
-use joinder_tasks::kinder::action::{ActionError, ActionOptions, KinderAction, run_action};
-use joinder_tasks::step::Order;
 
 use crate::assertions::assert_contains;
 use crate::support::engine::EngineCall;

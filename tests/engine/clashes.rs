@@ -1,6 +1,6 @@
 //! Names, subnets and ports that somebody else has.
 
-use joinder::runner::CaseResult;
+use joinder_checks::judge::CaseResult;
 use joinder_containers::engine::api::Subnet;
 use joinder_containers::engine::label::Labels;
 use joinder_containers::engine::{ContainerEngine, EngineErrorKind, NetworkSpec};

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use joinder_checks::invariant::Invariant::{AnyApiServer, CompleteWatches, FreshReads};
 use joinder_model::event::{Event, Server, Verdict, WatchStep};
-use joinder_tasks::invariant::Invariant::{AnyApiServer, CompleteWatches, FreshReads};
 
 use crate::invariants::verdict;
 use crate::support::{FinishedRun, PROBE_TOKEN, Rig};

@@ -1,9 +1,9 @@
 //! A case whose cluster lacks settings of the user's configuration file.
 
-use joinder::runner::Replay;
+use joinder_checks::plan::Plan;
 use joinder_model::event::{Event, EventRecord, Verdict};
+use joinder_run::replay::Replay;
 use joinder_system::clock::Stamp;
-use joinder_tasks::plan::Plan;
 
 use crate::assertions::assert_contains;
 use crate::secrets::case_started;

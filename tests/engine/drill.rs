@@ -2,9 +2,9 @@
 
 use joinder_agent::Call;
 use joinder_model::event::{DrillReport, DrillStage, Event, EventRecord, StageResult};
+use joinder_run::kinder_language::plan_workflow_text;
+use joinder_run::planner::PlanOptions;
 use joinder_system::stop::Stop;
-use joinder_tasks::kinder::plan_workflow_text;
-use joinder_tasks::plan::PlanOptions;
 
 use crate::support::{FinishedRun, Rig, plan};
 

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
+use joinder_checks::plan::Plan;
 use joinder_model::event::{Event, MemberMilestone, Outcome};
-use joinder_tasks::plan::Plan;
 use tokio::time::Instant;
 
 use crate::assertions::assert_contains;

@@ -1,7 +1,7 @@
 //! The exit codes of docs/reference/exit-codes.md that a run over the fake engine can have. The others are tested in
 //! `tests/cli/command_line.rs` (0, 2, 3, 4, 130, 143), `tests/cli/commands.rs` (1) and `tests/real/cluster.rs` (130, 143, a remote code).
 
-use joinder_tasks::plan::Plan;
+use joinder_checks::plan::Plan;
 
 use crate::support::{Behavior, REFUSE, Rig, every_call, plan, standard_plan};
 

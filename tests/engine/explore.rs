@@ -7,15 +7,16 @@ use std::path::Path;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use joinder::explore::{
+use joinder_checks::judge::ResultCode;
+use joinder_checks::plan::Plan;
+use joinder_explore::{
     CaseRunner, ConfirmationOrder, ExploreError, Method, OtherVersion, ResolvedImages, Search,
     SearchFolder, SearchOptions, SearchResult, Subject,
 };
-use joinder::runner::{ClusterOptions, Executor, OnEvent, ResultCode, RunSpec};
-use joinder::split::Part;
 use joinder_model::event::{CheckId, Event, EventRecord, ExpectationKey, Verdict};
+use joinder_run::runner::{ClusterOptions, Executor, OnEvent, RunSpec};
+use joinder_run::split::Part;
 use joinder_system::stop::Stop;
-use joinder_tasks::plan::Plan;
 
 use crate::assertions::assert_contains;
 use crate::support::{Behavior, Rig, plan};

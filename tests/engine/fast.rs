@@ -1,6 +1,6 @@
 //! What a fast cluster does differently, and that other clusters do none of it.
 
-use joinder_tasks::plan::{Step, Task};
+use joinder_checks::plan::{Step, Task};
 
 use crate::assertions::assert_contains;
 use crate::support::{FinishedRun, Rig, plan};

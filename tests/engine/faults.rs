@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
+use joinder_checks::plan::Plan;
 use joinder_model::event::{Event, FaultStatus, Harm, Outcome, Verdict};
-use joinder_tasks::plan::Plan;
 
 use crate::assertions::assert_contains;
 use crate::support::engine::FailingCalls;

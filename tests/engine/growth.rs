@@ -3,12 +3,12 @@
 use std::net::IpAddr;
 use std::time::Duration;
 
+use joinder_checks::expect::{Members, NodesReady};
+use joinder_checks::plan::{Plan, Step, Task};
 use joinder_model::event::{Event, MemberMilestone, Outcome};
 use joinder_model::workflow::Bounds;
+use joinder_steps::step::{Join, Order, Reset, Scale};
 use joinder_system::stop::Stop;
-use joinder_tasks::expect::{Members, NodesReady};
-use joinder_tasks::plan::{Plan, Step, Task};
-use joinder_tasks::step::{Join, Order, Reset, Scale};
 
 use crate::assertions::assert_contains;
 use crate::support::engine::FailingCalls;

@@ -1,8 +1,8 @@
 //! Lost writes and crashes of etcd: joinder always looks for them, and only a declaration excuses them.
 
 use joinder_agent::Call;
+use joinder_checks::invariant::Invariant;
 use joinder_model::event::Verdict;
-use joinder_tasks::invariant::Invariant;
 
 use crate::assertions::assert_contains;
 use crate::invariants::verdict;

@@ -1,9 +1,9 @@
 //! Invariants while a case runs: what a violation stops, and how the other invariants are judged then.
 
-use joinder::runner::CaseResult;
+use joinder_checks::invariant::Invariant;
+use joinder_checks::judge::CaseResult;
+use joinder_checks::plan::Plan;
 use joinder_model::event::{Event, INVARIANTS_TASK, Judgement, Outcome, Verdict};
-use joinder_tasks::invariant::Invariant;
-use joinder_tasks::plan::Plan;
 
 use crate::support::{Behavior, FinishedRun, REFUSE, Rig, every_call, plan, standard_plan};
 

@@ -1,6 +1,6 @@
 //! `knownBad` in a running case: it excuses only the failure that it names, and nothing in the user's own build.
 
-use joinder::runner::CaseResult;
+use joinder_checks::judge::CaseResult;
 use joinder_model::event::Verdict;
 
 use crate::assertions::assert_contains;

@@ -4,20 +4,20 @@
 use std::io::Read;
 
 use flate2::read::GzDecoder;
-use joinder::runner::CaseResult;
 use joinder_agent::Call;
+use joinder_checks::expect::{Expectations, JudgeContext, RunningVersions};
+use joinder_checks::invariant::{
+    CaseSetup, Invariant, InvariantChecker, InvariantVerdict, Invariants, Need,
+};
+use joinder_checks::judge::CaseResult;
+use joinder_checks::plan::Plan;
 use joinder_containers::engine::EngineErrorKind;
 use joinder_model::event::{
     CheckId, Event, EventRecord, Evidence, Judgement, NotCollected, Notice, ProbeFailure, Verdict,
 };
 use joinder_model::state::RunState;
+use joinder_run::planner::Workflow;
 use joinder_system::time_range::TimeRange;
-use joinder_tasks::expect::{Expectations, JudgeContext, RunningVersions};
-use joinder_tasks::invariant::Need;
-use joinder_tasks::invariant::{
-    CaseSetup, Invariant, InvariantChecker, InvariantVerdict, Invariants,
-};
-use joinder_tasks::plan::{Plan, Workflow};
 use serde_json::{Value, json};
 
 use crate::support::engine::FailureMode;

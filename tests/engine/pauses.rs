@@ -4,8 +4,8 @@ use std::sync::Mutex;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use joinder::runner::PausePrompt;
 use joinder_model::event::{Event, Outcome, PauseChoice, Verdict};
+use joinder_run::runner::PausePrompt;
 use joinder_system::stop::Stop;
 
 use crate::support::{Behavior, FinishedRun, Rig, plan};

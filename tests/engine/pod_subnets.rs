@@ -1,6 +1,6 @@
 //! Ranges and routes of pods follow the subnet in kubeadm's configuration.
 
-use joinder_tasks::kinder::action::{ActionOptions, KinderAction};
+use joinder_kinder::action::{ActionOptions, KinderAction};
 
 use crate::actions::{create_nodes, do_action, options, try_action};
 use crate::assertions::assert_contains;

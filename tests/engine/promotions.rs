@@ -1,7 +1,7 @@
 //! The proof of promotions before a cluster ends.
 
+use joinder_checks::invariant::Invariant;
 use joinder_model::event::{Event, Verdict};
-use joinder_tasks::invariant::Invariant;
 
 use crate::invariants::verdict;
 use crate::support::{FinishedRun, Rig, standard_plan};

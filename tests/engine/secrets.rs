@@ -1,9 +1,9 @@
 //! Masking changes no verdict, live or in a replay.
 
-use joinder::runner::Replay;
+use joinder_checks::plan::Plan;
 use joinder_model::event::{CasePlan, Event, EventRecord, ExpectationKey, Verdict};
+use joinder_run::replay::Replay;
 use joinder_system::clock::Stamp;
-use joinder_tasks::plan::Plan;
 use serde_json::json;
 
 use crate::support::{Behavior, Rig, plan};

@@ -3,16 +3,16 @@
 use std::path::Path;
 use std::time::Duration;
 
+use joinder_checks::expect::{Expectations, Members};
+use joinder_checks::plan::{Group, Step, Task};
 use joinder_containers::engine::EngineErrorKind;
 use joinder_model::event::{Event, NodeChange, Outcome};
 use joinder_model::workflow::{Bounds, DurationSpec, OrderedMap, When};
-use joinder_system::stop::Stop;
-use joinder_tasks::expect::{Expectations, Members};
-use joinder_tasks::plan::{Group, Step, Task};
-use joinder_tasks::step::{
+use joinder_steps::step::{
     Cmd, Copy, Ending, Exec, ExecCommand, Export, Join, Location, OutputRequirements, Part,
     Restart, State, Wait, WaitFor,
 };
+use joinder_system::stop::Stop;
 
 use crate::assertions::assert_contains;
 use crate::support::engine::{FailingCalls, FailureMode};

@@ -4,13 +4,13 @@ use std::io::Read;
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
+use joinder_checks::plan::Plan;
 use joinder_containers::engine::api::Subnet;
 use joinder_containers::engine::fake::FailingCalls;
 use joinder_containers::engine::{
     ContainerEngine, ContainerSpec, NetworkAttachment, NetworkSpec, label,
 };
 use joinder_model::event::{Event, IntentSource, Operation, Outcome, Verdict, WatchNotice};
-use joinder_tasks::plan::Plan;
 use tokio::time::sleep;
 
 use crate::assertions::assert_contains;

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use joinder_agent::{Call, Probe};
+use joinder_checks::invariant::Invariant;
 use joinder_model::event::{Event, Verdict};
-use joinder_tasks::invariant::Invariant;
 
 use crate::invariants::{invariant_judgements, verdict};
 use crate::support::{FinishedRun, Rig, plan};

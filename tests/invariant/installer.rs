@@ -4,9 +4,9 @@ use std::fs::File;
 use std::io::read_to_string;
 
 use flate2::read::GzDecoder;
+use joinder_checks::invariant::{CaseSetup, Invariant, InvariantChecker, Invariants};
 use joinder_model::event::{EventRecord, Judgement, Verdict};
 use joinder_model::state::RunState;
-use joinder_tasks::invariant::{CaseSetup, Invariant, InvariantChecker, Invariants};
 use serde_json::{Value, json};
 
 /// The verdict of `one-cluster` if the recorded installer runs `kubeadm init` again at its end, and the first member then reports this

@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
+use joinder_checks::invariant::Invariant;
 use joinder_model::event::inspection::{FileContent, InspectedFile, Patch, PatchKind};
 use joinder_model::event::{Event, EventRecord, Inspection, Judgement, NotCollected, Verdict};
-use joinder_tasks::invariant::Invariant;
 use serde_json::json;
 
 use crate::inspections::{

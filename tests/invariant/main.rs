@@ -12,10 +12,12 @@ mod violations;
 use std::path::Path;
 use std::time::Duration;
 
+use joinder_checks::invariant::{
+    CaseSetup, Invariant, InvariantChecker, InvariantInfo, Invariants,
+};
 use joinder_model::event::{Event, Verdict};
 use joinder_model::state::RunState;
 use joinder_system::clock::Stamp;
-use joinder_tasks::invariant::{CaseSetup, Invariant, InvariantChecker, InvariantInfo, Invariants};
 
 use crate::recording::{
     ABOUT_ANSWERS, decompress, invariants_of_recorded, judge, recorded, recorded_with_clients,

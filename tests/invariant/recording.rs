@@ -4,13 +4,13 @@ use std::path::Path;
 use std::time::Duration;
 
 use flate2::read::GzDecoder;
+use joinder_checks::invariant::{CaseSetup, Invariant, InvariantChecker, Invariants};
 use joinder_model::event::{
     CallKind, CallOutcome, ClientCall, Event, EventRecord, FinalRead, Judgement, KubeadmCall,
     MemberMilestone,
 };
 use joinder_model::state::RunState;
 use joinder_system::clock::Stamp;
-use joinder_tasks::invariant::{CaseSetup, Invariant, InvariantChecker, Invariants};
 
 pub(crate) const FIRST: &str = "joinder-control-plane-1";
 pub(crate) const JOINER: &str = "joinder-control-plane-3";

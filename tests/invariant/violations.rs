@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
+use joinder_checks::invariant::Invariant;
 use joinder_model::event::{
     CallOutcome, Change, EtcdSample, Event, EventRecord, Member, MemberId, MemberMilestone,
     MemberStatus, Notice, Operation, Outcome, ProbeFailure, ProcessEnd, WatchStep,
 };
-use joinder_tasks::invariant::Invariant;
 
 use crate::inspections::inspection;
 use crate::joined_node::FLAWS;

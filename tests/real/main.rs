@@ -40,10 +40,10 @@ mod working_cluster;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Output};
 
-use joinder::runner::Replay;
 use joinder_containers::engine::docker::DockerEngine;
 use joinder_containers::engine::{ContainerEngine, label};
 use joinder_model::record;
+use joinder_run::replay::Replay;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 

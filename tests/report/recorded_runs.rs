@@ -6,9 +6,9 @@ use std::io::read_to_string;
 use std::path::{Path, PathBuf};
 
 use flate2::read::GzDecoder;
-use joinder::runner::Replay;
 use joinder_model::event::{Event, EventRecord};
 use joinder_report::rebuild_report;
+use joinder_run::replay::Replay;
 
 /// In the record `inconclusive`, the only write ends after a step has begun to stop etcd, so its time is not counted.
 const REWORDED: &str = "write-gap was Pass (1 writes, at most 20ms between two), and is now Pass (1 writes, at most 0ms between two)";

@@ -5,10 +5,11 @@ use std::collections::BTreeSet;
 use std::fmt;
 use std::path::Path;
 
-use joinder_tasks::expect::{Affected, Build, Builds, KnownBad};
-use joinder_tasks::invariant::list_watch_bugs;
-use joinder_tasks::kinder::plan_workflow_file;
-use joinder_tasks::plan::{Plan, PlanOptions, Step};
+use joinder_checks::expect::{Affected, Build, Builds, KnownBad};
+use joinder_checks::invariant::list_watch_bugs;
+use joinder_checks::plan::{Plan, Step};
+use joinder_run::kinder_language::plan_workflow_file;
+use joinder_run::planner::PlanOptions;
 
 use crate::files::files_below;
 

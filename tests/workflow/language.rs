@@ -2,8 +2,9 @@
 
 use std::path::Path;
 
-use joinder_tasks::kinder::{plan_workflow_file, plan_workflow_text};
-use joinder_tasks::plan::{PlanOptions, PlannedFile, Step};
+use joinder_checks::plan::Step;
+use joinder_run::kinder_language::{plan_workflow_file, plan_workflow_text};
+use joinder_run::planner::{PlanOptions, PlannedFile};
 
 use crate::assertions::assert_contains;
 use crate::files::files_below;

@@ -2,8 +2,9 @@
 
 use std::path::Path;
 
-use joinder_tasks::kinder::plan_workflow_text;
-use joinder_tasks::plan::{Plan, PlanOptions, Step};
+use joinder_checks::plan::{Plan, Step};
+use joinder_run::kinder_language::plan_workflow_text;
+use joinder_run::planner::PlanOptions;
 
 use crate::assertions::assert_contains;
 
@@ -198,7 +199,7 @@ fn documents_inside_a_workflow_keep_their_addresses_and_get_a_warning_if_nodes_a
 fn a_configuration_file_is_refused_as_a_workflow_with_the_way_to_use_it() {
     let path = Path::new("tests/data/configs/kind.yaml");
 
-    let problems = joinder_tasks::kinder::plan_workflow_file(path, &PlanOptions::default())
+    let problems = joinder_run::kinder_language::plan_workflow_file(path, &PlanOptions::default())
         .expect_err("no workflow");
 
     assert_contains(

@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use joinder_containers::image::default_versions::kubernetes_minor;
-use joinder_tasks::kinder::{plan_workflow_file, plan_workflow_text};
-use joinder_tasks::plan::PlanOptions;
+use joinder_run::kinder_language::{plan_workflow_file, plan_workflow_text};
+use joinder_run::planner::PlanOptions;
 
 use crate::files::files_below;
 

@@ -3,11 +3,12 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
+use joinder_checks::plan::Plan;
 use joinder_cluster::config_file::ConfigFile;
 use joinder_model::workflow::{ARTIFACTS_PLACEHOLDER, escape_workflow, templates_to_yaml, to_yaml};
+use joinder_run::kinder_language::{plan_workflow_file, plan_workflow_text};
+use joinder_run::planner::PlanOptions;
 use joinder_system::arbitrary::check_texts;
-use joinder_tasks::kinder::{plan_workflow_file, plan_workflow_text};
-use joinder_tasks::plan::{Plan, PlanOptions};
 use serde_json::{Value, json};
 
 use crate::assertions::assert_contains;

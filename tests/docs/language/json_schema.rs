@@ -2,11 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use joinder_tasks::plan::Workflow;
+use joinder_run::planner::Workflow;
 use schemars::generate::SchemaSettings;
 use serde_json::{Map, Value, json};
 
-/// The key of an enum whose own keys stand in the surrounding map (`src/model/workflow/file/deserializer.rs`).
+/// The key of an enum whose own keys stand in the surrounding map (`src/core/model/workflow/file/deserializer.rs`).
 const ONE_OF: &str = "one of";
 
 /// The schema as a file: JSON with a line feed at its end.

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use joinder::cli::Exit;
-use joinder::runner::CaseResult;
+use joinder_checks::judge::CaseResult;
+use joinder_frontend::Exit;
 use joinder_model::event::{CheckId, Event, EventRecord, Judgement, Outcome};
 
 /// The result and the events of a run.

@@ -2,15 +2,16 @@
 
 use std::time::Duration;
 
+use joinder_checks::plan::{Plan, Step, Task};
 use joinder_model::workflow::{DurationSpec, Selector};
-use joinder_tasks::kinder;
-use joinder_tasks::plan::{Plan, PlanOptions, Step, Task};
-use joinder_tasks::step::{Wait, WaitFor};
+use joinder_run::kinder_language;
+use joinder_run::planner::PlanOptions;
+use joinder_steps::step::{Wait, WaitFor};
 
 /// Plans the first case of a workflow. The load is off unless the text has a `load:` key.
 pub(crate) fn plan(text: &str) -> Plan {
     let mut planned =
-        kinder::plan_workflow_text("test.yaml".as_ref(), text, &PlanOptions::default())
+        kinder_language::plan_workflow_text("test.yaml".as_ref(), text, &PlanOptions::default())
             .unwrap_or_else(|problems| panic!("{problems}"));
     let mut plan = planned.plans.remove(0);
 

@@ -4,7 +4,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use joinder::runner;
+use joinder_checks::plan::Plan;
 use joinder_cluster::ClusterImages;
 use joinder_cluster::kubeadm::overrides::KubeadmOverrides;
 use joinder_cluster::node::FileOverrides;
@@ -12,11 +12,11 @@ use joinder_containers::engine::label::{self, Labels, Lifetime};
 use joinder_containers::engine::timeouts::TimeoutEngine;
 use joinder_model::event::{Event, EventRecord, PauseChoice};
 use joinder_model::state::Bus;
+use joinder_run::runner;
+use joinder_steps::fault::FaultManager;
+use joinder_steps::step::CaseContext;
 use joinder_system::stop::Stop;
 use joinder_system::wait::timeout;
-use joinder_tasks::fault::FaultManager;
-use joinder_tasks::plan::Plan;
-use joinder_tasks::step::CaseContext;
 use tokio::time::Instant;
 
 use super::engine::FakeEngine;
