@@ -1,6 +1,6 @@
 //! The fields of `-o json`. Those of 3386907 include all that 65aaddb has.
 
-use joinder_cluster::kubeadm::predict::{Advice, Answer, Finding};
+use joinder_cluster::kubeadm::predict::{Advice, AdviceReason, Answer};
 use joinder_model::event::EventRecord;
 use joinder_model::state::RunState;
 use joinder_report::{
@@ -210,7 +210,7 @@ fn watch_keeps_its_fields() {
 /// `advise` needs running nodes too, so this checks the type that it prints.
 #[test]
 fn advise_keeps_its_fields_and_answers() {
-    let rule = Finding {
+    let rule = AdviceReason {
         rule: "quorum",
         answer: Answer::Yes,
         observation: String::new(),

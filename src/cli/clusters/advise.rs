@@ -131,15 +131,15 @@ fn describe_advice(name: &str, advice: &Advice) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use joinder_cluster::kubeadm::predict::Finding;
+    use joinder_cluster::kubeadm::predict::AdviceReason;
 
-    fn finding(rule: &'static str, answer: Answer, actual: &str) -> Finding {
+    fn finding(rule: &'static str, answer: Answer, actual: &str) -> AdviceReason {
         let remedy = if answer == Answer::Yes {
             None
         } else {
             Some("wait until it is promoted".to_owned())
         };
-        Finding {
+        AdviceReason {
             rule,
             answer,
             observation: actual.into(),

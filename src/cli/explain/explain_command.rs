@@ -14,8 +14,8 @@ use super::topics::{all_topics, read_topic};
 use crate::workflows::schema;
 use joinder_cluster::config_file::ConfigFile;
 use joinder_diagnosis::{
-    Diagnosis, Finding, NodeReport, Row, combine_with_snapshots, describe_messages_containing,
-    diagnose,
+    Diagnosis, DiagnosisResult, NodeReport, Row, combine_with_snapshots,
+    describe_messages_containing, diagnose,
 };
 use joinder_frontend::args::JsonOutput;
 use joinder_frontend::{CommandResult, Exit, Failure, UsageError, stderr, stdout};
@@ -315,7 +315,7 @@ fn shows_neither_failure_nor_success(diagnoses: &[Diagnosis]) -> bool {
         return false;
     };
     match &diagnosis.finding {
-        Finding::NoFailure {
+        DiagnosisResult::NoFailure {
             succeeded,
             unfinished,
             part_of,

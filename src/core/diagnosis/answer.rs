@@ -2,7 +2,7 @@
 
 use super::knowledge::manual::{explain_command, list_prerequisites};
 use super::reasoning::diagnosis::{
-    Basis, Diagnosis, Finding, ProvenCause, Undecided, UnfinishedCommand,
+    Basis, Diagnosis, DiagnosisResult, ProvenCause, Undecided, UnfinishedCommand,
 };
 use super::row::Row;
 use joinder_model::event::CheckId;
@@ -57,16 +57,16 @@ impl Diagnosis {
 
     fn describe_finding(&self, max_candidates: usize) -> Vec<Row> {
         match &self.finding {
-            Finding::Proven { causes } => causes.iter().flat_map(ProvenCause::rows).collect(),
-            Finding::Undecided(undecided) => undecided.rows(max_candidates),
-            Finding::UnknownError { evidence, .. } if evidence.is_empty() => {
+            DiagnosisResult::Proven { causes } => causes.iter().flat_map(ProvenCause::rows).collect(),
+            DiagnosisResult::Undecided(undecided) => undecided.rows(max_candidates),
+            DiagnosisResult::UnknownError { evidence, .. } if evidence.is_empty() => {
                 vec![Row::new("unknown", ["a join has not finished, and the node does not show why; add kubeadm's output".to_owned()])]
             }
-            Finding::UnknownError { evidence, .. } if !self.known_bugs.is_empty() => vec![
+            DiagnosisResult::UnknownError { evidence, .. } if !self.known_bugs.is_empty() => vec![
                 Row::new("undecided", [ONLY_BUGS_ARE_KNOWN.to_owned()]),
                 Row::new("evidence", evidence.clone()),
             ],
-            Finding::UnknownError {
+            DiagnosisResult::UnknownError {
                 evidence,
                 is_from_kubeadm,
             } => {
@@ -85,7 +85,7 @@ impl Diagnosis {
                     Row::new("evidence", evidence.clone()),
                 ]
             }
-            Finding::NoFailure {
+            DiagnosisResult::NoFailure {
                 run_failure: Some(name),
                 ..
             } => {
@@ -97,16 +97,16 @@ impl Diagnosis {
                     )],
                 )]
             }
-            Finding::NoFailure { part_of, harmless, unfinished: None, .. }
+            DiagnosisResult::NoFailure { part_of, harmless, unfinished: None, .. }
                 if harmless.is_empty() && part_of.is_empty() && !self.known_bugs.is_empty() =>
             {
                 vec![Row::new("undecided", [ONLY_BUGS_ARE_KNOWN.to_owned()])]
             }
-            Finding::NoFailure { part_of, harmless, .. } if !part_of.is_empty() && harmless.is_empty() => vec![
+            DiagnosisResult::NoFailure { part_of, harmless, .. } if !part_of.is_empty() && harmless.is_empty() => vec![
                 Row::new("undecided", ["this is only a part of a message; give the whole line, or all of the output".to_owned()]),
                 Row::new("part of", part_of.clone()),
             ],
-            Finding::NoFailure {
+            DiagnosisResult::NoFailure {
                 succeeded,
                 harmless,
                 unfinished,
@@ -128,7 +128,10 @@ impl Diagnosis {
     /// Next to a cause or its candidates, there is only room for the names.
     fn list_known_bugs(&self) -> Row {
         let bugs = self.known_bugs.iter();
-        let has_repair = matches!(self.finding, Finding::Proven { .. } | Finding::Undecided(_));
+        let has_repair = matches!(
+            self.finding,
+            DiagnosisResult::Proven { .. } | DiagnosisResult::Undecided(_)
+        );
         if has_repair && !self.known_bugs.is_empty() {
             let names: Vec<String> = bugs.map(|bug| format!("bugs/{}", bug.name)).collect();
             return Row::new(
@@ -159,11 +162,11 @@ impl Diagnosis {
 
     fn describe_next_step(&self) -> Option<Row> {
         let (label, introduction) = match (self.basis, &self.finding) {
-            (Basis::Text, Finding::Proven { .. }) => (
+            (Basis::Text, DiagnosisResult::Proven { .. }) => (
                 "next",
                 "on the node where kubeadm failed, best with this input as a file:",
             ),
-            (Basis::Text, Finding::Undecided(_)) => (
+            (Basis::Text, DiagnosisResult::Undecided(_)) => (
                 "or",
                 "on the node where kubeadm failed, before you reset anything:",
             ),
@@ -173,7 +176,7 @@ impl Diagnosis {
             ),
             (
                 Basis::ForeignLog(setup),
-                Finding::UnknownError { .. } | Finding::NoFailure { .. },
+                DiagnosisResult::UnknownError { .. } | DiagnosisResult::NoFailure { .. },
             ) => {
                 return Some(Row::new("next", [setup.advice.clone()]));
             }

@@ -36,7 +36,7 @@ pub use input::section::Source;
 pub use knowledge::manual::{describe_topic, topic_names};
 pub use knowledge::message_part::describe_messages_containing;
 pub use reasoning::diagnose::diagnose;
-pub use reasoning::diagnosis::{Diagnosis, Finding, ProvenCause};
+pub use reasoning::diagnosis::{Diagnosis, DiagnosisResult, ProvenCause};
 pub use reasoning::obstacles::NodeReport;
 pub use reasoning::recorded_failure::{
     diagnose_case, diagnose_error, diagnose_unavailable_components, list_unavailable_components,

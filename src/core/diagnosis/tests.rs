@@ -9,7 +9,7 @@ use super::facts::run_facts::collect_clues;
 use super::input::etcdctl::EtcdctlOutput;
 use super::knowledge::catalog::{CATALOG, Reproduction, Retry};
 use super::repairs::instruction::to_numbered_lines;
-use super::{Clues, Finding, Source};
+use super::{Clues, DiagnosisResult, Source};
 use joinder_model::event::failure::{FailureFacts, Program};
 use joinder_model::event::{Event, EventRecord};
 use joinder_system::input;
@@ -90,7 +90,7 @@ fn unfold(lines: &[FoldedLine]) -> String {
     lines.iter().flat_map(|line| [&line.text, "\n"]).collect()
 }
 
-fn explain(text: &str) -> Finding {
+fn explain(text: &str) -> DiagnosisResult {
     let mut clues = Clues::default();
     clues
         .read_text(Source::File("text".into()), text.as_bytes())
@@ -101,15 +101,15 @@ fn explain(text: &str) -> Finding {
 }
 
 /// The ids of the causes, or else the kind of finding.
-pub(super) fn summarize(finding: &Finding) -> String {
+pub(super) fn summarize(finding: &DiagnosisResult) -> String {
     match finding {
-        Finding::Proven { causes } => {
+        DiagnosisResult::Proven { causes } => {
             let ids: Vec<&str> = causes.iter().map(|cause| cause.id).collect();
             ids.join(" ")
         }
-        Finding::Undecided(_) => "undecided".into(),
-        Finding::UnknownError { .. } => "unknown".into(),
-        Finding::NoFailure { .. } => "no failure".into(),
+        DiagnosisResult::Undecided(_) => "undecided".into(),
+        DiagnosisResult::UnknownError { .. } => "unknown".into(),
+        DiagnosisResult::NoFailure { .. } => "no failure".into(),
     }
 }
 
@@ -182,7 +182,7 @@ fn a_paste_gets_the_right_cause_or_has_it_among_the_candidates() {
 
         for finding in &findings {
             let is_honest = match finding {
-                Finding::Undecided(undecided) => undecided
+                DiagnosisResult::Undecided(undecided) => undecided
                     .candidates
                     .iter()
                     .any(|other| other.id == recorded.cause),
@@ -470,7 +470,7 @@ fn an_address_that_etcd_knows_does_not_prove_lost_data() {
             "error execution phase {phase}: error creating local etcd static pod manifest file: etcdserver: Peer URLs already exists"
         ));
 
-        let Finding::Proven { causes } = finding else {
+        let DiagnosisResult::Proven { causes } = finding else {
             panic!("{finding:?}");
         };
         assert_eq!(causes[0].id, "member-address-taken");
@@ -508,7 +508,7 @@ fn a_workflow_undoes_the_join_if_the_repair_says_so() {
 
 fn repair(text: &str) -> String {
     match explain(text) {
-        Finding::Proven { causes } => to_numbered_lines(&causes[0].repair).join("\n"),
+        DiagnosisResult::Proven { causes } => to_numbered_lines(&causes[0].repair).join("\n"),
         other => panic!("{other:?}"),
     }
 }
@@ -554,7 +554,7 @@ fn a_port_that_has_accepted_a_connection_is_not_called_blocked() {
     assert!(repair(&canceled).contains("MTU"));
     assert!(!matches!(
         explain(&(retry + &canceled)),
-        Finding::Proven { .. }
+        DiagnosisResult::Proven { .. }
     ));
 }
 
@@ -709,7 +709,7 @@ fn an_unknown_fatal_line_is_quoted_whole() {
         "F0303 10:00:00.1 1 storage.go:57] the reason",
         r#"{"level":"panic","msg":"the reason"}"#,
     ] {
-        let Finding::UnknownError { evidence, .. } = explain(text) else {
+        let DiagnosisResult::UnknownError { evidence, .. } = explain(text) else {
             panic!("{text}");
         };
         assert!(evidence.concat().contains("the reason"), "{evidence:?}");

@@ -70,7 +70,7 @@ impl Suspect<'_> {
 }
 
 /// Trials with the same cause, or with calls that kubeadm merely does not retry, of which one was confirmed, or has lost data or the quorum.
-pub(super) struct Finding<'a> {
+pub(super) struct SearchFinding<'a> {
     /// The trial that the report describes.
     pub(super) example: Suspect<'a>,
     /// The folder of the run that shows it.
@@ -83,7 +83,7 @@ pub(super) struct Finding<'a> {
     in_batches: Vec<Suspect<'a>>,
 }
 
-impl<'a> Finding<'a> {
+impl<'a> SearchFinding<'a> {
     fn seen_once(example: Suspect<'a>, run: &'a str) -> Self {
         Self {
             example,
@@ -136,7 +136,7 @@ impl<'a> Finding<'a> {
 #[derive(Default)]
 pub(super) struct MergedSuspects<'a> {
     /// The worst first.
-    pub(super) findings: Vec<Finding<'a>>,
+    pub(super) findings: Vec<SearchFinding<'a>>,
     /// Those that belong to no confirmed finding, the worst first.
     pub(super) unconfirmed: Vec<Suspect<'a>>,
 }
@@ -154,21 +154,21 @@ impl<'a> MergedSuspects<'a> {
                 finding.suspects.push(alone);
                 finding.in_batches.push(in_batch);
             }
-            None => self.findings.push(Finding {
+            None => self.findings.push(SearchFinding {
                 example: Suspect {
                     trial: verification.reduced_trial.as_deref().unwrap_or(alone.trial),
                     ..alone
                 },
                 is_confirmed: true,
                 in_batches: vec![in_batch],
-                ..Finding::seen_once(alone, &verification.run)
+                ..SearchFinding::seen_once(alone, &verification.run)
             }),
         }
     }
 
     fn add_unconfirmed_loss(&mut self, suspect: Suspect<'a>, run: &'a str) {
         let Some(finding) = self.finding_for(&suspect, false) else {
-            self.findings.push(Finding::seen_once(suspect, run));
+            self.findings.push(SearchFinding::seen_once(suspect, run));
             self.unconfirmed.push(suspect);
             return;
         };
@@ -189,7 +189,7 @@ impl<'a> MergedSuspects<'a> {
         &mut self,
         suspect: &Suspect<'a>,
         is_established: bool,
-    ) -> Option<&mut Finding<'a>> {
+    ) -> Option<&mut SearchFinding<'a>> {
         self.findings
             .iter_mut()
             .find(|finding| finding.has_place_for(suspect, is_established))
@@ -239,7 +239,7 @@ pub(super) fn merge_suspects<'a>(
         }
     }
 
-    merged.findings.sort_by_key(Finding::severity);
+    merged.findings.sort_by_key(SearchFinding::severity);
     merged
         .unconfirmed
         .sort_by_key(|suspect| suspect.symptom.severity);

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use super::error::ExploreError;
 use super::fault_trials::Trial;
-use super::finding::{Finding, RUNS_TO_CONFIRM};
+use super::finding::{RUNS_TO_CONFIRM, SearchFinding};
 use super::folder::{PAGE_FILE, WORKFLOW_FILE};
 use super::journal::Comparison;
 use super::progress::{Novelty, Progress};
@@ -33,7 +33,7 @@ impl Novelty<'_> {
     }
 }
 
-impl Finding<'_> {
+impl SearchFinding<'_> {
     /// The path of the workflow that reproduces the bug, below the search's folder.
     pub(super) fn workflow_file(&self) -> String {
         format!("findings/{}.yaml", self.name())
@@ -86,7 +86,7 @@ impl Finding<'_> {
 }
 
 impl Progress<'_> {
-    pub(super) fn workflow_path(&self, finding: &Finding<'_>) -> PathBuf {
+    pub(super) fn workflow_path(&self, finding: &SearchFinding<'_>) -> PathBuf {
         self.folder.path().join(finding.workflow_file())
     }
 
@@ -113,7 +113,7 @@ impl Progress<'_> {
         self.folder.remove_outdated_finding_files(files.collect())
     }
 
-    fn render_issue(&self, finding: &Finding<'_>, run: &Path) -> String {
+    fn render_issue(&self, finding: &SearchFinding<'_>, run: &Path) -> String {
         let workflow_file = format!("{}.yaml", finding.name());
         let confirmation = Confirmation {
             command: self.options.runner.command_for(Path::new(&workflow_file)),
@@ -128,14 +128,14 @@ impl Progress<'_> {
         self.issue_header(finding) + &details
     }
 
-    fn repeat_command(&self, finding: &Finding<'_>) -> String {
+    fn repeat_command(&self, finding: &SearchFinding<'_>) -> String {
         self.options
             .runner
             .command_for(&self.workflow_path(finding))
     }
 
     /// Returns the YAML comment at the top of a finding's workflow: its title, its details, and how to run it.
-    fn workflow_header(&self, finding: &Finding<'_>) -> String {
+    fn workflow_header(&self, finding: &SearchFinding<'_>) -> String {
         let title = one_line(&finding.title());
         let novelty = self.novelty(finding).describe();
         let command = one_line(&self.repeat_command(finding));
@@ -158,7 +158,7 @@ impl Progress<'_> {
 
     /// Returns the beginning of a bug report in Markdown: a title that names the version and the fault, and a list of
     /// what goes wrong.
-    fn issue_header(&self, finding: &Finding<'_>) -> String {
+    fn issue_header(&self, finding: &SearchFinding<'_>) -> String {
         let trial = finding.example.trial;
         let version = self.kubeadm_version_of(trial).unwrap_or_default();
         let title = format!("kubeadm {version}, {}: {}", trial.subject, finding.title());
@@ -246,7 +246,10 @@ impl Progress<'_> {
             .any(|finding| matches!(self.novelty(finding), Novelty::UndecidedIn(_)))
     }
 
-    fn trials_without_bug_in_other_version<'f>(&self, finding: &Finding<'f>) -> Vec<&'f Trial> {
+    fn trials_without_bug_in_other_version<'f>(
+        &self,
+        finding: &SearchFinding<'f>,
+    ) -> Vec<&'f Trial> {
         finding
             .suspects
             .iter()
@@ -257,7 +260,7 @@ impl Progress<'_> {
 
     /// Appends the lines about one bug to the summary: what goes wrong, which of its faults do not cause it in the
     /// version that the user compares with, and the command that reproduces it.
-    fn write_finding_details(&self, text: &mut String, finding: &Finding<'_>) {
+    fn write_finding_details(&self, text: &mut String, finding: &SearchFinding<'_>) {
         for line in finding.details() {
             let _ = writeln!(text, "    {line}");
         }

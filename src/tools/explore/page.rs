@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use super::error::ExploreError;
 use super::fault_trials::{FaultKind, Trial};
-use super::finding::Finding;
+use super::finding::SearchFinding;
 use super::folder::PAGE_FILE;
 use super::progress::{Novelty, Progress, RecordedSubject, Status};
 use joinder_report::{GridCell, GridRow, PageFinding, SearchPage, read_account};
@@ -50,7 +50,7 @@ impl Progress<'_> {
     }
 
     /// Returns what the page shows of one bug: its description, whether it is already known, and links to its files.
-    fn page_finding(&self, finding: &Finding<'_>) -> PageFinding {
+    fn page_finding(&self, finding: &SearchFinding<'_>) -> PageFinding {
         let account = read_account(&self.folder.path().join(finding.run));
         PageFinding {
             title: finding.title(),
@@ -65,7 +65,7 @@ impl Progress<'_> {
         }
     }
 
-    fn css_class_of(&self, finding: &Finding<'_>) -> &'static str {
+    fn css_class_of(&self, finding: &SearchFinding<'_>) -> &'static str {
         match self.novelty(finding) {
             Novelty::New => "fail",
             Novelty::Known(_) => "known",

@@ -8,7 +8,7 @@ use serde::Serialize;
 use super::baseline::Baseline;
 use super::explored_task::Subject;
 use super::fault_trials::{Trial, single_fault_trials};
-use super::finding::{Finding, Suspect, merge_suspects};
+use super::finding::{SearchFinding, Suspect, merge_suspects};
 use super::folder::SearchFolder;
 use super::images::ResolvedImages;
 use super::journal::{Attempt, Comparison, Journal, VerificationVerdict};
@@ -96,7 +96,7 @@ pub(super) struct Progress<'a> {
     /// The most promising first.
     pub(super) trials: Vec<Trial>,
     /// The worst first.
-    pub(super) findings: Vec<Finding<'a>>,
+    pub(super) findings: Vec<SearchFinding<'a>>,
     unconfirmed_suspects: Vec<Suspect<'a>>,
 }
 
@@ -198,7 +198,7 @@ impl<'a> Progress<'a> {
     }
 
     /// Decides whether a finding is new, is known from a workflow in `bugs/`, or also occurs in the other version.
-    pub(super) fn novelty(&self, finding: &Finding<'_>) -> Novelty<'a> {
+    pub(super) fn novelty(&self, finding: &SearchFinding<'_>) -> Novelty<'a> {
         // A finding merges all failures with the same effect, so a new bug can hide next to an old one. When versions
         // are compared, or the user's own build is tested, each suspect therefore needs an explanation.
         let unexplained = self.unexplained_suspects(finding);
@@ -246,7 +246,7 @@ impl<'a> Progress<'a> {
         })
     }
 
-    fn unexplained_suspects<'f>(&self, finding: &Finding<'f>) -> Vec<Suspect<'f>> {
+    fn unexplained_suspects<'f>(&self, finding: &SearchFinding<'f>) -> Vec<Suspect<'f>> {
         let mut suspects = finding.suspects.clone();
         suspects.retain(|suspect| self.known_bug(suspect).is_none());
         suspects

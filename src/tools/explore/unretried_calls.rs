@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
-use super::finding::{Finding, Suspect};
+use super::finding::{SearchFinding, Suspect};
 use super::progress::Progress;
 use super::symptom::{Severity, join_lines};
 use joinder_model::text::markdown::escape_markdown;
@@ -23,7 +23,7 @@ impl Suspect<'_> {
     }
 }
 
-impl<'a> Finding<'a> {
+impl<'a> SearchFinding<'a> {
     /// The suspects of each call. Empty unless the finding is about several calls that are not retried.
     pub(super) fn suspects_by_unretried_call(&self) -> Vec<Vec<Suspect<'a>>> {
         let mut rows: Vec<Vec<Suspect<'a>>> = Vec::new();
@@ -48,7 +48,7 @@ impl<'a> Finding<'a> {
 }
 
 impl Progress<'_> {
-    pub(super) fn list_unretried_calls(&self, finding: &Finding<'_>) -> Vec<UnretriedCall> {
+    pub(super) fn list_unretried_calls(&self, finding: &SearchFinding<'_>) -> Vec<UnretriedCall> {
         let mut rows = finding.suspects_by_unretried_call();
         rows.sort_by_key(|row| self.position_in_good_run(row[0].trial));
         rows.iter()
@@ -56,7 +56,11 @@ impl Progress<'_> {
             .collect()
     }
 
-    fn describe_unretried_call(&self, row: &[Suspect<'_>], finding: &Finding<'_>) -> UnretriedCall {
+    fn describe_unretried_call(
+        &self,
+        row: &[Suspect<'_>],
+        finding: &SearchFinding<'_>,
+    ) -> UnretriedCall {
         let faults: BTreeSet<&str> = row
             .iter()
             .map(|suspect| suspect.trial.fault.kind.label())

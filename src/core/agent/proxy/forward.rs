@@ -20,7 +20,7 @@ use joinder_system::wait::timeout;
 const ABANDONED_RESPONSE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// How a call ended.
-pub(super) struct Outcome {
+pub(super) struct ProxiedOutcome {
     /// gRPC's code from etcd, or HTTP's from the API server; `None` if the server did not answer.
     pub(super) code: Option<u32>,
     pub(super) message: String,
@@ -30,7 +30,7 @@ pub(super) struct Outcome {
     pub(super) is_connection_broken: bool,
 }
 
-impl Outcome {
+impl ProxiedOutcome {
     pub(super) fn not_forwarded(message: &str) -> Self {
         Self {
             code: None,
@@ -102,7 +102,7 @@ pub(super) async fn forward_streaming(
     request: Request<RequestBody>,
     respond: &mut SendResponse<Bytes>,
     sender: SendRequest<Bytes>,
-) -> Outcome {
+) -> ProxiedOutcome {
     let (pending_response, body_upload) = match send_request_headers(request, sender).await {
         Ok(started) => started,
         Err(error) => return pass_on_server_error(&error, respond),
@@ -132,11 +132,14 @@ pub(super) async fn run_with_side_task<T>(
 
 /// Ends a call that has failed between the proxy and the server before kubeadm has got the headers of a response. If
 /// the server has reset the call's stream, kubeadm's stream is reset too.
-pub(super) fn pass_on_server_error(error: &Error, respond: &mut SendResponse<Bytes>) -> Outcome {
+pub(super) fn pass_on_server_error(
+    error: &Error,
+    respond: &mut SendResponse<Bytes>,
+) -> ProxiedOutcome {
     if let Some(reason) = reset_reason(error) {
         respond.send_reset(reason);
     }
-    Outcome::from_server_error(error)
+    ProxiedOutcome::from_server_error(error)
 }
 
 /// The reason with which the server has reset a call's stream. `None` for other errors, such as a broken connection.
@@ -174,9 +177,9 @@ async fn stream_response(
     server: Server,
     response: Response<RecvStream>,
     respond: &mut SendResponse<Bytes>,
-) -> Outcome {
+) -> ProxiedOutcome {
     let (head, body) = response.into_parts();
-    let outcome_in_headers = Outcome::from_head(server, &head);
+    let outcome_in_headers = ProxiedOutcome::from_head(server, &head);
     let is_headers_only = body.is_end_stream();
 
     let sent_headers = respond.send_response(Response::from_parts(head, ()), is_headers_only);
@@ -196,8 +199,8 @@ async fn stream_response(
 async fn stream_body(
     mut from_server: RecvStream,
     mut to_kubeadm: SendStream<Bytes>,
-    outcome_in_headers: Outcome,
-) -> Outcome {
+    outcome_in_headers: ProxiedOutcome,
+) -> ProxiedOutcome {
     match forward_body(&mut from_server, &mut to_kubeadm).await {
         Ok(trailers) => {
             let outcome = outcome_in_headers.with_trailers(trailers.as_ref());
@@ -214,7 +217,7 @@ async fn stream_body(
             if let Some(reason) = reset_reason(&error) {
                 to_kubeadm.send_reset(reason);
             }
-            Outcome::from_server_error(&error)
+            ProxiedOutcome::from_server_error(&error)
         }
     }
 }
@@ -257,7 +260,10 @@ async fn next_chunk_unless_kubeadm_resets(
 }
 
 /// Reads the rest of the server's response after kubeadm has given up, because its trailers show whether the server has executed the call.
-async fn read_abandoned_response(body: RecvStream, outcome_in_headers: Outcome) -> Outcome {
+async fn read_abandoned_response(
+    body: RecvStream,
+    outcome_in_headers: ProxiedOutcome,
+) -> ProxiedOutcome {
     let trailers = match timeout(ABANDONED_RESPONSE_TIMEOUT, read_body(body)).await {
         Ok(Ok(rest)) => rest.trailers,
         Ok(Err(_)) | Err(_) => None,
@@ -288,8 +294,8 @@ impl BufferedResponse {
     }
 
     /// The status of the response: in its trailers, or else in its headers.
-    pub(super) fn outcome(&self, server: Server) -> Outcome {
-        Outcome::from_head(server, &self.head).with_trailers(self.body.trailers.as_ref())
+    pub(super) fn outcome(&self, server: Server) -> ProxiedOutcome {
+        ProxiedOutcome::from_head(server, &self.head).with_trailers(self.body.trailers.as_ref())
     }
 
     /// Sends the buffered response to kubeadm. Fails if kubeadm has given up.

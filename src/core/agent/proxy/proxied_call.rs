@@ -15,7 +15,7 @@ use tokio::time::sleep;
 use super::api_request::describe_request;
 use super::body::{END_OF_STREAM, MORE_FOLLOWS, RequestBody, read_body, send_last_chunk};
 use super::fault_rules::{ActiveFault, CallAction, CallStage, FaultRules};
-use super::forward::{BufferedResponse, Outcome, forward_streaming, pass_on_server_error};
+use super::forward::{BufferedResponse, ProxiedOutcome, forward_streaming, pass_on_server_error};
 use super::grpc::{GrpcStatus, method_name, status_response};
 use super::redirect;
 use super::traffic::Traffic;
@@ -132,7 +132,7 @@ struct ProxiedCall {
 impl ProxiedCall {
     /// Forwards the call to the server and the answer to kubeadm. A workflow may have set faults, which disturb certain calls on
     /// purpose. If no fault applies to this request or can apply to its answer, both are streamed unchanged.
-    async fn forward(&mut self, request: Request<RequestBody>) -> Outcome {
+    async fn forward(&mut self, request: Request<RequestBody>) -> ProxiedOutcome {
         let endpoint = &self.context.endpoint;
         let faults = self.context.proxy.faults.clone();
         let call_faults =
@@ -158,7 +158,7 @@ impl ProxiedCall {
         &mut self,
         request: Request<RequestBody>,
         call_faults: &[ActiveFault],
-    ) -> Outcome {
+    ) -> ProxiedOutcome {
         for fault in call_faults {
             match fault.action() {
                 CallAction::Refuse => {
@@ -178,7 +178,7 @@ impl ProxiedCall {
             self.hold_request(fault).await;
             if self.has_kubeadm_given_up().await {
                 let message = format!("{}: kubeadm had given up", self.describe_not_forwarded());
-                return Outcome::not_forwarded(&message);
+                return ProxiedOutcome::not_forwarded(&message);
             }
         }
 
@@ -205,7 +205,7 @@ impl ProxiedCall {
         &mut self,
         response: BufferedResponse,
         call_faults: &[ActiveFault],
-    ) -> Outcome {
+    ) -> ProxiedOutcome {
         let outcome = response.outcome(self.server());
         for fault in call_faults {
             if let CallAction::Delay { millis } = fault.action() {
@@ -230,7 +230,7 @@ impl ProxiedCall {
 
     /// Returns the faults that must disturb this answer of the server. A fault may be meant for the nth answer only, so
     /// each answer is counted, provided that the server has executed the call.
-    fn choose_answer_faults(&self, outcome: &Outcome) -> Vec<ActiveFault> {
+    fn choose_answer_faults(&self, outcome: &ProxiedOutcome) -> Vec<ActiveFault> {
         if !outcome.was_executed {
             return Vec::new();
         }
@@ -250,7 +250,7 @@ impl ProxiedCall {
         request: Request<RequestBody>,
         fault: &ActiveFault,
         status: Option<u16>,
-    ) -> Outcome {
+    ) -> ProxiedOutcome {
         // The request is read to its end first, because an earlier answer would make it fail with another error.
         request.into_body().discard().await;
 
@@ -269,11 +269,11 @@ impl ProxiedCall {
             Server::Etcd => send_etcd_error(&mut self.respond, status, &message),
             Server::ApiServer => send_api_error(&mut self.respond, status, &message).await,
         };
-        Outcome::not_forwarded(&self.describe_not_forwarded())
+        ProxiedOutcome::not_forwarded(&self.describe_not_forwarded())
     }
 
     /// Breaks this call's connection, and adds a firewall rule that refuses new ones until the fault ends.
-    async fn break_connection(&mut self, fault: &ActiveFault) -> Outcome {
+    async fn break_connection(&mut self, fault: &ActiveFault) -> ProxiedOutcome {
         let proxy = &self.context.proxy;
         match redirect::refuse_connections(&proxy.traffic, fault.rule()).await {
             Ok(()) => {
@@ -293,9 +293,9 @@ impl ProxiedCall {
         }
 
         self.set_disturbance("its connection broken", fault);
-        Outcome {
+        ProxiedOutcome {
             is_connection_broken: true,
-            ..Outcome::not_forwarded(&self.describe_not_forwarded())
+            ..ProxiedOutcome::not_forwarded(&self.describe_not_forwarded())
         }
     }
 
@@ -314,7 +314,7 @@ impl ProxiedCall {
     }
 
     /// Keeps the server's answer from kubeadm for `millis`, or until the fault ends.
-    async fn delay_answer(&mut self, fault: &ActiveFault, millis: u64, outcome: &Outcome) {
+    async fn delay_answer(&mut self, fault: &ActiveFault, millis: u64, outcome: &ProxiedOutcome) {
         tokio::select! {
             () = sleep(Duration::from_millis(millis)) => {}
             () = fault.wait_until_ended() => {}
@@ -326,7 +326,7 @@ impl ProxiedCall {
     }
 
     /// Keeps the server's answer from kubeadm until the fault ends.
-    async fn hold_answer(&mut self, fault: &ActiveFault, outcome: &Outcome) {
+    async fn hold_answer(&mut self, fault: &ActiveFault, outcome: &ProxiedOutcome) {
         self.publish_fault_applied(fault, self.describe_answer(outcome, "held"));
 
         fault.wait_until_ended().await;
@@ -334,7 +334,7 @@ impl ProxiedCall {
     }
 
     /// Sends kubeadm no answer. Waits until kubeadm gives up and resets the stream, or until the fault ends, and then resets it.
-    async fn drop_answer(&mut self, fault: &ActiveFault, outcome: &Outcome) {
+    async fn drop_answer(&mut self, fault: &ActiveFault, outcome: &ProxiedOutcome) {
         self.publish_fault_applied(fault, self.describe_answer(outcome, "dropped"));
 
         tokio::select! {
@@ -356,7 +356,7 @@ impl ProxiedCall {
     }
 
     /// Describes what the server did with the call and what a fault did to the answer. `effect` completes "the answer was …".
-    fn describe_answer(&self, outcome: &Outcome, effect: &str) -> String {
+    fn describe_answer(&self, outcome: &ProxiedOutcome, effect: &str) -> String {
         let server = self.server();
         // A successful answer of etcd has no message to quote.
         let result = if server == Server::Etcd && outcome.was_executed {

@@ -96,7 +96,7 @@ struct Removal<'a> {
 }
 
 /// The result of one call: to remove an object, or to list objects.
-struct Outcome {
+struct RemovalOutcome {
     subject: String,
     result: Result<(), CallError>,
 }
@@ -118,7 +118,7 @@ struct RoundsWithoutObjects {
 
 impl RoundsWithoutObjects {
     /// Records a round that has just ended. A round only has no outcomes if the engine has listed nothing.
-    fn record_round(&mut self, outcomes: &[Outcome], now: Instant) {
+    fn record_round(&mut self, outcomes: &[RemovalOutcome], now: Instant) {
         if outcomes.is_empty() {
             self.began.get_or_insert(now);
         } else {
@@ -171,7 +171,7 @@ impl Removal<'_> {
     async fn run_round_unless_stopped(
         &mut self,
         hard_stop: &CancellationToken,
-    ) -> Option<Vec<Outcome>> {
+    ) -> Option<Vec<RemovalOutcome>> {
         tokio::select! {
             biased;
             () = hard_stop.cancelled() => None,
@@ -192,7 +192,7 @@ impl Removal<'_> {
     }
 
     /// Tries once to remove each object. The result is empty if the engine lists no object.
-    async fn run_round(&mut self) -> Vec<Outcome> {
+    async fn run_round(&mut self) -> Vec<RemovalOutcome> {
         // containers come first, because volumes and networks cannot be removed while they are in use
         let mut outcomes = self.remove_containers().await;
         outcomes.extend(self.remove_volumes().await);
@@ -201,16 +201,16 @@ impl Removal<'_> {
     }
 
     /// Tries once to remove each matching container, in parallel.
-    async fn remove_containers(&mut self) -> Vec<Outcome> {
+    async fn remove_containers(&mut self) -> Vec<RemovalOutcome> {
         let containers = match call_engine(self.engine.list_containers(self.labels)).await {
             Ok(containers) => containers,
-            Err(error) => return vec![Outcome::failed_list("containers", error)],
+            Err(error) => return vec![RemovalOutcome::failed_list("containers", error)],
         };
 
         let mut removals = Vec::new();
         for container in &containers {
             self.queue_kubeconfig_for_removal(&container.labels);
-            removals.push(Outcome::await_call(
+            removals.push(RemovalOutcome::await_call(
                 describe_container(container),
                 unfreeze_during(&container.id, self.engine.remove_container(&container.name)),
             ));
@@ -219,15 +219,15 @@ impl Removal<'_> {
     }
 
     /// Tries once to remove each matching volume, in parallel.
-    async fn remove_volumes(&self) -> Vec<Outcome> {
+    async fn remove_volumes(&self) -> Vec<RemovalOutcome> {
         let volumes = match call_engine(self.engine.list_volumes(self.labels)).await {
             Ok(volumes) => volumes,
-            Err(error) => return vec![Outcome::failed_list("volumes", error)],
+            Err(error) => return vec![RemovalOutcome::failed_list("volumes", error)],
         };
 
         let mut removals = Vec::new();
         for volume in &volumes {
-            removals.push(Outcome::await_call(
+            removals.push(RemovalOutcome::await_call(
                 describe_volume(volume),
                 self.engine.remove_volume(&volume.name),
             ));
@@ -236,16 +236,16 @@ impl Removal<'_> {
     }
 
     /// Tries once to remove each matching network, in parallel.
-    async fn remove_networks(&mut self) -> Vec<Outcome> {
+    async fn remove_networks(&mut self) -> Vec<RemovalOutcome> {
         let networks = match call_engine(self.engine.list_networks(self.labels)).await {
             Ok(networks) => networks,
-            Err(error) => return vec![Outcome::failed_list("networks", error)],
+            Err(error) => return vec![RemovalOutcome::failed_list("networks", error)],
         };
 
         let mut removals = Vec::new();
         for network in &networks {
             self.queue_kubeconfig_for_removal(&network.labels);
-            removals.push(Outcome::await_call(
+            removals.push(RemovalOutcome::await_call(
                 describe_network(network),
                 self.engine.remove_network(&network.id),
             ));
@@ -260,9 +260,9 @@ impl Removal<'_> {
     }
 
     /// Adds the objects that were removed to `self.removed`, and returns the others with their errors.
-    fn record_removed_and_return_rest(&mut self, outcomes: Vec<Outcome>) -> Leftovers {
+    fn record_removed_and_return_rest(&mut self, outcomes: Vec<RemovalOutcome>) -> Leftovers {
         let mut leftovers = Leftovers::new();
-        for Outcome { subject, result } in outcomes {
+        for RemovalOutcome { subject, result } in outcomes {
             if let Err(error) = result {
                 leftovers.insert(subject, error.to_string());
             } else {
@@ -330,7 +330,7 @@ impl Removal<'_> {
     }
 }
 
-impl Outcome {
+impl RemovalOutcome {
     async fn await_call(
         subject: String,
         call: impl Future<Output = Result<(), EngineError>>,

@@ -3,7 +3,7 @@
 use std::io::{self, BufRead};
 
 use super::fact::Fact;
-use crate::input::attempt::{Outcome, Phase};
+use crate::input::attempt::{AttemptOutcome, Phase};
 use crate::input::error_quote::ErrorQuote;
 use crate::input::etcdctl::EtcdctlOutput;
 use crate::input::line_origin::NodeTracker;
@@ -80,7 +80,7 @@ impl Clues {
             .pop()
             .unwrap_or_else(|| Section::new(source, None));
 
-        section.attempt.outcome = Some(Outcome::Failed);
+        section.attempt.outcome = Some(AttemptOutcome::Failed);
         section.attempt.reached.get_or_insert(Phase::Preflight);
         if error.is_some() || section.error.is_empty() {
             section.error = ErrorQuote::default();

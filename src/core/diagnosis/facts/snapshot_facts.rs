@@ -5,7 +5,7 @@ use super::fact::{Fact, FactKind};
 use super::join_state::{JoinState, find_own_learner};
 use super::member_facts::{fact_about, facts_of_member_list};
 use super::run_facts::{FailedCluster, Node, alarm_lines, facts_of_failed_nodes_member};
-use crate::input::attempt::{Attempt, Command, Outcome, Phase};
+use crate::input::attempt::{Attempt, AttemptOutcome, Command, Phase};
 use crate::input::section::{Section, Source};
 use crate::reasoning::history::History;
 use joinder_model::event::Member;
@@ -168,7 +168,7 @@ fn find_failed_join(snapshot: &NodeSnapshot) -> Option<Attempt> {
     };
     Some(Attempt {
         command: Some(Command::Join),
-        outcome: Some(Outcome::Failed),
+        outcome: Some(AttemptOutcome::Failed),
         failed_in: Some(phase),
         facts: is_learner
             .then_some(FactKind::MemberAdded)

@@ -41,7 +41,7 @@ pub(crate) enum Phase {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub(crate) enum Outcome {
+pub(crate) enum AttemptOutcome {
     Failed,
     Succeeded,
 }
@@ -55,7 +55,7 @@ pub(crate) struct Milestone {
     role: Option<Role>,
     reached: Option<Phase>,
     failed_in: Option<Phase>,
-    outcome: Option<Outcome>,
+    outcome: Option<AttemptOutcome>,
     fact: Option<FactKind>,
 }
 
@@ -68,7 +68,7 @@ pub(crate) struct Attempt {
     /// The last phase that it has announced. In an excerpt it may have got further.
     pub(crate) reached: Option<Phase>,
     pub(crate) failed_in: Option<Phase>,
-    pub(crate) outcome: Option<Outcome>,
+    pub(crate) outcome: Option<AttemptOutcome>,
     pub(crate) facts: BTreeSet<FactKind>,
 }
 
@@ -103,11 +103,11 @@ impl Attempt {
     }
 
     pub(crate) fn has_failed(&self) -> bool {
-        self.outcome == Some(Outcome::Failed)
+        self.outcome == Some(AttemptOutcome::Failed)
     }
 
     pub(crate) fn has_succeeded(&self) -> bool {
-        self.outcome == Some(Outcome::Succeeded)
+        self.outcome == Some(AttemptOutcome::Succeeded)
     }
 
     pub(crate) fn last_phase(&self) -> Option<Phase> {

@@ -6,7 +6,7 @@ use std::sync::LazyLock;
 
 use aho_corasick::{AhoCorasick, AhoCorasickKind};
 
-use super::attempt::{Attempt, Outcome};
+use super::attempt::{Attempt, AttemptOutcome};
 use super::error_quote::ErrorQuote;
 use super::log_entries::{Entry, EntryKind};
 use super::section::{MatchKey, Occurrences, OccurrencesByPattern, Section, Source};
@@ -108,7 +108,7 @@ impl MatchedEntry<'_> {
         }
 
         if self.find_error().is_some() || self.has(Meaning::AfterFailure) {
-            attempt.outcome = Some(Outcome::Failed);
+            attempt.outcome = Some(AttemptOutcome::Failed);
         }
         attempt
     }

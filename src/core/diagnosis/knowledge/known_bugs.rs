@@ -2,14 +2,17 @@
 
 use super::catalog::{CATALOG, KnownBug};
 use super::message_part::has_message_containing;
-use crate::reasoning::diagnosis::{Basis, Finding, PossibleBug};
+use crate::reasoning::diagnosis::{Basis, DiagnosisResult, PossibleBug};
 use crate::reasoning::incident::Incident;
 
 /// A cause that a whole log proves needs no further guesses, and neither does a run, whose workflow names its known bugs.
-pub(crate) fn find_known_bugs(incident: &Incident<'_>, finding: &Finding) -> Vec<PossibleBug> {
+pub(crate) fn find_known_bugs(
+    incident: &Incident<'_>,
+    finding: &DiagnosisResult,
+) -> Vec<PossibleBug> {
     let short_text = incident.short_text();
     let is_open = match finding {
-        Finding::Proven { .. } => short_text.is_some(),
+        DiagnosisResult::Proven { .. } => short_text.is_some(),
         _ => !incident.has_kubeadm_succeeded(),
     };
     if !is_open || !matches!(incident.basis(), Basis::Text | Basis::Snapshot) {

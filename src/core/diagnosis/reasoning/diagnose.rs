@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 
 use super::diagnosis::{
-    Basis, Candidate, Diagnosis, Finding, ProvenCause, Undecided, UnfinishedCommand,
+    Basis, Candidate, Diagnosis, DiagnosisResult, ProvenCause, Undecided, UnfinishedCommand,
 };
 use super::incident::Incident;
 use crate::facts::clues::Clues;
@@ -149,16 +149,16 @@ fn diagnose_incident(incident: &Incident<'_>) -> Diagnosis {
         .collect();
 
     let finding = if !causes.is_empty() {
-        Finding::Proven { causes }
+        DiagnosisResult::Proven { causes }
     } else if let Some(symptom) = symptoms.first() {
-        Finding::Undecided(leave_undecided(symptom, incident, &placeholders))
+        DiagnosisResult::Undecided(leave_undecided(symptom, incident, &placeholders))
     } else if incident.attempt.has_failed() || !incident.crash_lines().is_empty() {
-        Finding::UnknownError {
+        DiagnosisResult::UnknownError {
             evidence: evidence_with_exited_components(incident.error_lines(), incident),
             is_from_kubeadm: incident.attempt.has_failed(),
         }
     } else {
-        Finding::NoFailure {
+        DiagnosisResult::NoFailure {
             succeeded: incident.has_kubeadm_succeeded(),
             harmless: explain_harmless_messages(incident),
             part_of: incident
@@ -170,7 +170,7 @@ fn diagnose_incident(incident: &Incident<'_>) -> Diagnosis {
         }
     };
 
-    let has_failure = !matches!(finding, Finding::NoFailure { .. });
+    let has_failure = !matches!(finding, DiagnosisResult::NoFailure { .. });
     Diagnosis {
         node: incident.node.clone(),
         warning: warn_of_added_member(incident).filter(|_| has_failure && !covers_member),

@@ -11,7 +11,7 @@ pub struct Diagnosis {
     /// The node on which kubeadm has failed, if that is known.
     pub node: Option<String>,
     #[serde(flatten)]
-    pub finding: Finding,
+    pub finding: DiagnosisResult,
     /// What the failed join has left in etcd.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub warning: Option<String>,
@@ -54,7 +54,7 @@ fn serialize_sentences<S: Serializer>(
 
 #[derive(Clone, Debug, Serialize)]
 #[serde(tag = "result", rename_all = "kebab-case")]
-pub enum Finding {
+pub enum DiagnosisResult {
     /// The input shows each of these, and at least one. The most frequent is the first.
     Proven { causes: Vec<ProvenCause> },
     /// The input shows how it failed, but not why.
@@ -138,7 +138,7 @@ impl Diagnosis {
     pub fn of_run_without_error(succeeded: bool, run_failure: Option<String>) -> Self {
         Self {
             node: None,
-            finding: Finding::NoFailure {
+            finding: DiagnosisResult::NoFailure {
                 succeeded,
                 harmless: Vec::new(),
                 part_of: Vec::new(),
@@ -155,15 +155,15 @@ impl Diagnosis {
     /// What was seen of a failure whose cause is not proven.
     pub fn open_evidence(&self) -> &[String] {
         match &self.finding {
-            Finding::Undecided(Undecided { evidence, .. })
-            | Finding::UnknownError { evidence, .. } => evidence,
-            Finding::Proven { .. } | Finding::NoFailure { .. } => &[],
+            DiagnosisResult::Undecided(Undecided { evidence, .. })
+            | DiagnosisResult::UnknownError { evidence, .. } => evidence,
+            DiagnosisResult::Proven { .. } | DiagnosisResult::NoFailure { .. } => &[],
         }
     }
 
     pub fn causes(&self) -> &[ProvenCause] {
         match &self.finding {
-            Finding::Proven { causes } => causes,
+            DiagnosisResult::Proven { causes } => causes,
             _ => &[],
         }
     }

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::diagnose::diagnose;
-use super::diagnosis::{Diagnosis, Finding};
+use super::diagnosis::{Diagnosis, DiagnosisResult};
 use crate::facts::clues::Clues;
 use crate::facts::fact::{Fact, FactKind};
 use crate::facts::run_facts::{collect_clues, collect_clues_without_command};
@@ -188,7 +188,7 @@ fn diagnose_mistake(RecordedMistake { node, mistake, .. }: &RecordedMistake) -> 
 
     let mut diagnosis = diagnose(&clues).remove(0);
     // The steps are for the installer's code, not for a machine, so all of them are printed.
-    if let Finding::Proven { causes } = &mut diagnosis.finding {
+    if let DiagnosisResult::Proven { causes } = &mut diagnosis.finding {
         for cause in causes {
             cause.correction.clone_from(&cause.repair);
         }

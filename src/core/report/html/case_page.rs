@@ -8,7 +8,7 @@ use serde::Serialize;
 use super::INDEX_FILE;
 use super::badge::StatusClass;
 use super::case_outcome::CaseOutcome;
-use super::findings::{self, Failures, Finding};
+use super::findings::{self, Failures, FindingView};
 use super::highlights::highlights;
 use super::log_links::{LogLink, list_log_links};
 use super::plots::{Plot, plots};
@@ -79,8 +79,8 @@ pub(super) struct PageView<'a> {
     failures: Failures,
     #[serde(rename = "left")]
     leftovers: &'a [String],
-    passed: Vec<Finding>,
-    invariants: Vec<Finding>,
+    passed: Vec<FindingView>,
+    invariants: Vec<FindingView>,
     #[serde(rename = "invariants_sum")]
     invariant_counts: String,
 

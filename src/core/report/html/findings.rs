@@ -17,7 +17,7 @@ use joinder_system::clock::Stamp;
 const STEP_FINDING: &str = "the step itself";
 
 #[derive(Serialize)]
-pub(super) struct Finding {
+pub(super) struct FindingView {
     /// Empty for one that is only a row of a table.
     id: String,
     #[serde(flatten)]
@@ -72,7 +72,7 @@ struct LogTail {
 struct Problem<'a> {
     severity: Severity,
     failure: Failure<'a>,
-    finding: Finding,
+    finding: FindingView,
 }
 
 /// In the order in which problems are listed.
@@ -90,14 +90,14 @@ enum Severity {
 #[derive(Default, Serialize)]
 pub(super) struct Failures {
     /// That of the headline comes first.
-    failed: Vec<Finding>,
-    inconclusive: Vec<Finding>,
+    failed: Vec<FindingView>,
+    inconclusive: Vec<FindingView>,
     /// Those that are expected or ignored.
-    tolerated: Vec<Finding>,
+    tolerated: Vec<FindingView>,
 }
 
 impl Failures {
-    pub(super) fn all(&self) -> impl Iterator<Item = &Finding> {
+    pub(super) fn all(&self) -> impl Iterator<Item = &FindingView> {
         [&self.failed, &self.inconclusive, &self.tolerated]
             .into_iter()
             .flatten()
@@ -132,7 +132,7 @@ pub(super) fn failures(run: &RunState, case: &Case, scale: Scale) -> Failures {
 
 impl Problem<'_> {
     /// Each card leads into the timeline: one without a sample, to the moment of its result.
-    fn into_card(self, number: usize, scale: Scale) -> Finding {
+    fn into_card(self, number: usize, scale: Scale) -> FindingView {
         let mut finding = self.finding;
         finding.id = format!("finding-{number}");
         if finding.samples.iter().any(|sample| sample.time.is_some()) {
@@ -187,7 +187,7 @@ fn step_problem<'a>(
         .iter()
         .filter_map(FailedKubeadm::to_sample)
         .collect();
-    let finding = Finding {
+    let finding = FindingView {
         id: String::new(),
         badge,
         task: task.plan.name.clone(),
@@ -211,7 +211,7 @@ fn expectation_problems(task: &TaskRecord, scale: Scale) -> impl Iterator<Item =
         Some(Problem {
             severity: problem_severity(task, check)?,
             failure: Failure::of_expectation(task, check),
-            finding: Finding::for_expectation(task, check, scale),
+            finding: FindingView::for_expectation(task, check, scale),
         })
     })
 }
@@ -231,21 +231,21 @@ fn invariant_problems(case: &Case, scale: Scale) -> impl Iterator<Item = Problem
         Some(Problem {
             severity,
             failure: Failure::of_invariant(case, check),
-            finding: Finding::for_check(badge, INVARIANTS_TASK, check, scale),
+            finding: FindingView::for_check(badge, INVARIANTS_TASK, check, scale),
         })
     })
 }
 
 /// The expectations that have passed or do not apply.
-pub(super) fn passed_expectations(case: &Case, scale: Scale) -> Vec<Finding> {
+pub(super) fn passed_expectations(case: &Case, scale: Scale) -> Vec<FindingView> {
     task_verdicts(case)
         .filter(|(task, check)| problem_severity(task, check).is_none())
-        .map(|(task, check)| Finding::for_expectation(task, check, scale))
+        .map(|(task, check)| FindingView::for_expectation(task, check, scale))
         .collect()
 }
 
 /// The verdicts on the invariants that are not among the problems.
-pub(super) fn invariants(case: &Case, scale: Scale) -> Vec<Finding> {
+pub(super) fn invariants(case: &Case, scale: Scale) -> Vec<FindingView> {
     let mut findings = Vec::new();
     for verdict in [
         Verdict::Inconclusive,
@@ -263,7 +263,7 @@ pub(super) fn invariants(case: &Case, scale: Scale) -> Vec<Finding> {
                 continue;
             }
             // Invariants belong to no task, so a fixed text stands in for the name of one.
-            findings.push(Finding::for_check(badge, INVARIANTS_TASK, check, scale));
+            findings.push(FindingView::for_check(badge, INVARIANTS_TASK, check, scale));
         }
     }
     findings
@@ -281,7 +281,7 @@ fn problem_severity(task: &TaskRecord, check: &ExplainedVerdict) -> Option<Sever
     }
 }
 
-impl Finding {
+impl FindingView {
     fn for_expectation(task: &TaskRecord, check: &ExplainedVerdict, scale: Scale) -> Self {
         let verdict = check.judgement.verdict;
         let badge = match ToleratedFailure::of_expectation(task, verdict) {

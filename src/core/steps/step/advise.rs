@@ -139,10 +139,10 @@ impl Advise {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use joinder_cluster::kubeadm::predict::Finding;
+    use joinder_cluster::kubeadm::predict::AdviceReason;
 
     fn advice_on_learner_limit(answer: Answer) -> Advice {
-        let finding = Finding {
+        let finding = AdviceReason {
             rule: "learner-limit",
             answer,
             observation: "1 of 1 learners".into(),

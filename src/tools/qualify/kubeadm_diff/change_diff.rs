@@ -6,7 +6,7 @@ use std::fmt::Write as _;
 use super::difference::Variant;
 use super::edit::Edit;
 use super::field_path::generalize;
-use super::observation::{Observations, Outcome, Subject};
+use super::observation::{KubeadmOutcome, Observations, Subject};
 
 const MAX_VARIANTS_OF_FIELD: usize = 3;
 const MAX_MESSAGE_CHARS: usize = 400;
@@ -82,7 +82,7 @@ fn write_variant(variant: &Variant<'_>) -> String {
             .chars()
             .take(MAX_MESSAGE_CHARS)
             .collect();
-        let is_old_error = variant.edit.added == [Outcome::Exited(0).to_string()];
+        let is_old_error = variant.edit.added == [KubeadmOutcome::Exited(0).to_string()];
         let when = if is_old_error { "before" } else { "now" };
         let _ = writeln!(diff, "#   {when}: {message}");
     }

@@ -11,7 +11,7 @@ use super::edit::{Edit, Replacement};
 use super::error_text::{quote_changed_error, quote_error};
 use super::field_path::name_field;
 use super::new_tag::{NewTag, find_new_tags, without_new_tags};
-use super::observation::{Outcome, Subject};
+use super::observation::{KubeadmOutcome, Subject};
 use super::places::list_places;
 
 const MAX_VALUE_WIDTH: usize = 70;
@@ -298,7 +298,7 @@ fn describe_edit(located: &LocatedEdit) -> String {
 
 fn describe_changed_outcome(old: &str, new: &str, error: &str) -> String {
     let error = quote_error(error);
-    if new == Outcome::Exited(0).to_string() {
+    if new == KubeadmOutcome::Exited(0).to_string() {
         format!("{old} ({error}) → {new}")
     } else {
         format!("{old} → {new} ({error})")

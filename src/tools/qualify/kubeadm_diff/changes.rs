@@ -14,7 +14,7 @@ use super::edit::{Edit, compare};
 use super::example::Example;
 use super::grouping::{Part, group_by_edit, is_large_share};
 use super::new_tag::{find_new_tags, without_new_tags};
-use super::observation::{Observations, Outcome, Subject};
+use super::observation::{KubeadmOutcome, Observations, Subject};
 use super::release::Release;
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -143,7 +143,7 @@ impl Change {
 
     /// Whether a command has stopped working.
     pub(super) fn is_new_failure(&self) -> bool {
-        let success = [Outcome::Exited(0).to_string()];
+        let success = [KubeadmOutcome::Exited(0).to_string()];
         self.edits
             .iter()
             .any(|located| located.edit.field.is_empty() && located.edit.removed == success)

@@ -8,7 +8,7 @@ use joinder_model::event::snapshot::{Fields, Snapshot};
 use joinder_model::event::{Event, Evidence};
 use semver::Version;
 
-use super::observation::{Observation, Observations, Outcome, Subject};
+use super::observation::{KubeadmOutcome, Observation, Observations, Subject};
 use super::observe::apply_placeholders;
 use super::placeholders::Placeholders;
 use super::requests::deletion;
@@ -108,7 +108,7 @@ impl StepRecorder {
             command: self.task.name.clone(),
             // A change is reported for the earliest step that shows it.
             scenario_size: self.observations.len(),
-            outcome: Outcome::Exited(0),
+            outcome: KubeadmOutcome::Exited(0),
             documents: apply_placeholders(find_effects(before, after), &placeholders),
             ..Observation::default()
         })
@@ -243,7 +243,7 @@ mod tests {
     fn with_field(file: &str, field: &str, value: &str) -> BuildResults {
         let fields = Fields::from([(field.to_owned(), vec![value.to_owned()])]);
         let observation = Observation {
-            outcome: Outcome::Exited(0),
+            outcome: KubeadmOutcome::Exited(0),
             documents: vec![(Subject::File(file.to_owned()), fields)],
             ..Observation::default()
         };

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use joinder_model::text::markdown::code_span;
 
-use super::observation::{Observation, Observations, Outcome};
+use super::observation::{KubeadmOutcome, Observation, Observations};
 use super::settings::SettingName;
 
 /// With more, they say no more than the example does.
@@ -91,9 +91,9 @@ fn list_comparable<'a>(
 
     let mut comparable = Vec::new();
     for (name, observation) in new {
-        let has_succeeded_with_both = old
-            .get(name)
-            .is_some_and(|old| [old.outcome, observation.outcome] == [Outcome::Exited(0); 2]);
+        let has_succeeded_with_both = old.get(name).is_some_and(|old| {
+            [old.outcome, observation.outcome] == [KubeadmOutcome::Exited(0); 2]
+        });
         let has_same_command = observation
             .subcommand()
             .is_some_and(|command| commands.contains(command));

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use super::field_path::{generalize, strip_item_name};
 use super::minor_versions::align_minor_versions;
-use super::observation::{Observation, Outcome, Subject};
+use super::observation::{KubeadmOutcome, Observation, Subject};
 use super::requests::deletion;
 use super::scenario::flag_name;
 use joinder_model::event::snapshot::Fields;
@@ -41,7 +41,7 @@ pub(super) struct Replacement {
 
 /// If the outcomes differ, that is the only edit: all others follow from it.
 pub(super) fn compare(old: &Observation, new: &Observation) -> Vec<(Subject, Edit)> {
-    if old.outcome == Outcome::Unknown || new.outcome == Outcome::Unknown {
+    if old.outcome == KubeadmOutcome::Unknown || new.outcome == KubeadmOutcome::Unknown {
         return Vec::new();
     }
     if old.outcome != new.outcome {
@@ -69,7 +69,7 @@ pub(super) fn compare(old: &Observation, new: &Observation) -> Vec<(Subject, Edi
             edits.push((subject.clone(), edit));
         }
     }
-    if edits.is_empty() && matches!(new.outcome, Outcome::Exited(1..)) {
+    if edits.is_empty() && matches!(new.outcome, KubeadmOutcome::Exited(1..)) {
         let edit = compare_errors(&old.message, &new.message);
         edits.extend(edit.map(|edit| (Subject::Exit(new.command.clone()), edit)));
     }

@@ -102,7 +102,7 @@ impl fmt::Display for Subject {
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) enum Outcome {
+pub(super) enum KubeadmOutcome {
     Exited(u8),
     Panicked,
     /// It was ended because it only slept.
@@ -112,7 +112,7 @@ pub(super) enum Outcome {
     Unknown,
 }
 
-impl fmt::Display for Outcome {
+impl fmt::Display for KubeadmOutcome {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Exited(code) => write!(f, "exit code {code}"),
@@ -149,7 +149,7 @@ pub(super) struct Observation {
     #[serde(default)]
     pub(super) minor: u64,
     pub(super) relations: Relations,
-    pub(super) outcome: Outcome,
+    pub(super) outcome: KubeadmOutcome,
     /// Explains an outcome other than success.
     pub(super) message: String,
     pub(super) documents: Vec<(Subject, Fields)>,
@@ -179,7 +179,7 @@ impl Observation {
     }
 
     pub(super) fn has_succeeded(&self) -> bool {
-        self.outcome == Outcome::Exited(0)
+        self.outcome == KubeadmOutcome::Exited(0)
     }
 
     /// Whether YAML was asked for, and the printed objects could only be split into lines.

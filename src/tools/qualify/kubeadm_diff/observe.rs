@@ -9,7 +9,7 @@ use semver::Version;
 use serde::de::IgnoredAny;
 
 use super::kubeadm_output::{self, TEMPORARY_DIRECTORY};
-use super::observation::{Observation, Outcome, Subject};
+use super::observation::{KubeadmOutcome, Observation, Subject};
 use super::placeholders::{Placeholders, count_given_secrets};
 use super::record::Record;
 use super::requests::{WrittenObjects, deletion};
@@ -54,7 +54,7 @@ impl Observer {
             message: mask(&message).into_owned(),
             ..Observation::default()
         };
-        if !matches!(outcome, Outcome::Exited(_)) {
+        if !matches!(outcome, KubeadmOutcome::Exited(_)) {
             return observation;
         }
 
@@ -166,21 +166,24 @@ impl Observer {
     }
 }
 
-fn read_outcome(record: &Record) -> (Outcome, String) {
+fn read_outcome(record: &Record) -> (KubeadmOutcome, String) {
     if let Some(panic) = kubeadm_output::find_panic(&record.stderr) {
-        return (Outcome::Panicked, panic);
+        return (KubeadmOutcome::Panicked, panic);
     }
     match record.exit.trim() {
-        "0" => (Outcome::Exited(0), String::new()),
+        "0" => (KubeadmOutcome::Exited(0), String::new()),
         "waits" => (
-            Outcome::Waits,
+            KubeadmOutcome::Waits,
             format!("its last line is: {}", last_line(&record.stdout)),
         ),
-        "timeout" => (Outcome::Unknown, "it has not ended in time".to_owned()),
+        "timeout" => (
+            KubeadmOutcome::Unknown,
+            "it has not ended in time".to_owned(),
+        ),
         other => match other.parse() {
-            Ok(code) => (Outcome::Exited(code), read_error(&record.stderr)),
+            Ok(code) => (KubeadmOutcome::Exited(code), read_error(&record.stderr)),
             Err(_) => (
-                Outcome::Unknown,
+                KubeadmOutcome::Unknown,
                 format!("it could not be prepared: {}", last_line(&record.setup)),
             ),
         },

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::edit::{Edit, compare};
 use super::example::Example;
-use super::observation::{Observation, Observations, Outcome, Subject, smallest_first};
+use super::observation::{KubeadmOutcome, Observation, Observations, Subject, smallest_first};
 use super::requests::USER_FIELD;
 
 /// kubeadm stores its input there, which does not show that it has used it.
@@ -46,7 +46,7 @@ pub(super) fn find_problems(old_build: &Observations, new_build: &Observations) 
         if old
             .into_iter()
             .chain([new])
-            .any(|observation| observation.outcome == Outcome::Unknown)
+            .any(|observation| observation.outcome == KubeadmOutcome::Unknown)
         {
             continue;
         }
@@ -94,7 +94,9 @@ fn attribute(of_old: &[String], of_new: &[String]) -> Option<(Affected, String)>
 }
 
 fn find_panic(observation: &Observation, _: &Observations) -> Vec<String> {
-    Vec::from_iter((observation.outcome == Outcome::Panicked).then(|| observation.message.clone()))
+    Vec::from_iter(
+        (observation.outcome == KubeadmOutcome::Panicked).then(|| observation.message.clone()),
+    )
 }
 
 fn find_dry_run_effect(observation: &Observation, _: &Observations) -> Vec<String> {

@@ -8,7 +8,7 @@ use super::edit::compare;
 use super::error::DiffError;
 use super::example::ScenarioId;
 use super::expand::Expander;
-use super::observation::{Observation, Outcome};
+use super::observation::{KubeadmOutcome, Observation};
 use super::record::Record;
 use super::scenario::Scenario;
 use super::scenario_runner::ScenarioRunner;
@@ -60,13 +60,14 @@ pub(super) async fn repeat_scenario(
         let _ = write!(text, "  {subject}\n{edit}");
     }
 
-    let conclusion = if old.outcome == Outcome::Unknown || new.outcome == Outcome::Unknown {
-        Conclusion::Inconclusive
-    } else if edits.is_empty() {
-        Conclusion::Passed
-    } else {
-        Conclusion::Failed
-    };
+    let conclusion =
+        if old.outcome == KubeadmOutcome::Unknown || new.outcome == KubeadmOutcome::Unknown {
+            Conclusion::Inconclusive
+        } else if edits.is_empty() {
+            Conclusion::Passed
+        } else {
+            Conclusion::Failed
+        };
     Ok(Repetition { text, conclusion })
 }
 
@@ -112,7 +113,7 @@ fn describe_run(side: &str, observation: &Observation, record: &Record) -> Strin
     if !stderr.is_empty() {
         let _ = write!(text, "--- standard error\n{stderr}");
     }
-    if observation.outcome == Outcome::Unknown {
+    if observation.outcome == KubeadmOutcome::Unknown {
         let _ = writeln!(text, "{}", observation.message);
     }
     text

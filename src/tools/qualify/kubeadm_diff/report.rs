@@ -12,7 +12,7 @@ use super::change_table::ChangeTable;
 use super::changes::{Change, find_changes};
 use super::coverage::Reach;
 use super::example::Example;
-use super::observation::{BuildResults, Observation, Observations, Outcome};
+use super::observation::{BuildResults, KubeadmOutcome, Observation, Observations};
 use super::problems::{Affected, Problem, find_problems};
 use super::rewording::{Rewording, find_rewordings, tabulate_rewordings};
 use super::store;
@@ -97,7 +97,7 @@ impl DiffReport {
             match with_old
                 .into_iter()
                 .chain([with_new])
-                .find(|observation| observation.outcome == Outcome::Unknown)
+                .find(|observation| observation.outcome == KubeadmOutcome::Unknown)
             {
                 Some(unknown) => undecided
                     .entry(unknown.message.clone())

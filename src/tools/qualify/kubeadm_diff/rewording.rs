@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use super::edit::{compare, is_same_wait, plain_words};
 use super::error_text::quote_changed_error;
 use super::example::Example;
-use super::observation::{Observations, Outcome, smallest_first};
+use super::observation::{KubeadmOutcome, Observations, smallest_first};
 
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct Rewording {
@@ -27,7 +27,7 @@ pub(super) fn find_rewordings(old: &Observations, new: &Observations) -> Vec<Rew
         let Some(with_old) = old.get(name) else {
             continue;
         };
-        let fails_alike = matches!(with_new.outcome, Outcome::Exited(1..))
+        let fails_alike = matches!(with_new.outcome, KubeadmOutcome::Exited(1..))
             && with_old.outcome == with_new.outcome
             && compare(with_old, with_new).is_empty();
         let old_words = list_stable_words(&with_old.message);

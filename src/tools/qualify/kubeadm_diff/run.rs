@@ -16,7 +16,7 @@ use super::error::DiffError;
 use super::example::ScenarioId;
 use super::expand::Expander;
 use super::help::{CommandHelp, Commands};
-use super::observation::{BuildResults, Observation, Observations, Outcome, Subject};
+use super::observation::{BuildResults, KubeadmOutcome, Observation, Observations, Subject};
 use super::progress::Progress;
 use super::reduce::reduce_examples;
 use super::repeat::{Repetition, repeat_scenario};
@@ -226,7 +226,7 @@ async fn run_built_in_scenarios(
 fn observe_help(command: &str, help: &CommandHelp) -> (String, Observation) {
     let observation = Observation {
         scenario_size: command.len(),
-        outcome: Outcome::Exited(0),
+        outcome: KubeadmOutcome::Exited(0),
         documents: vec![(Subject::Help, help.to_fields())],
         ..Observation::default()
     };
@@ -261,7 +261,7 @@ fn store_if_complete(path: &Path, results: &BuildResults) -> io::Result<()> {
     if results
         .observations
         .values()
-        .any(|observation| observation.outcome == Outcome::Unknown)
+        .any(|observation| observation.outcome == KubeadmOutcome::Unknown)
     {
         return Ok(());
     }

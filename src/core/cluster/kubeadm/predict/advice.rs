@@ -31,7 +31,7 @@ impl Answer {
 
 /// The result of one check.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct Finding {
+pub struct AdviceReason {
     /// The check's name: `learner-limit`.
     pub rule: &'static str,
     /// May the join start, according to this check?
@@ -52,15 +52,15 @@ pub(super) struct Check<'a> {
 }
 
 impl Check<'_> {
-    pub(super) fn yes(&self, observation: impl Into<String>) -> Finding {
+    pub(super) fn yes(&self, observation: impl Into<String>) -> AdviceReason {
         self.finding(Answer::Yes, observation, "")
     }
 
-    pub(super) fn no(&self, observation: impl Into<String>, remedy: &str) -> Finding {
+    pub(super) fn no(&self, observation: impl Into<String>, remedy: &str) -> AdviceReason {
         self.finding(Answer::No, observation, remedy)
     }
 
-    pub(super) fn cannot_tell(&self, observation: impl Into<String>, remedy: &str) -> Finding {
+    pub(super) fn cannot_tell(&self, observation: impl Into<String>, remedy: &str) -> AdviceReason {
         self.finding(Answer::CannotTell, observation, remedy)
     }
 
@@ -71,13 +71,13 @@ impl Check<'_> {
         answer: Answer,
         observation: impl Into<String>,
         remedy: &str,
-    ) -> Finding {
+    ) -> AdviceReason {
         let needed_remedy = match answer {
             Answer::Yes => None,
             Answer::No | Answer::CannotTell => Some(remedy.to_owned()),
         };
 
-        Finding {
+        AdviceReason {
             rule: self.name,
             answer,
             observation: observation.into(),
@@ -104,12 +104,12 @@ pub struct Advice {
     /// The worst answer of all findings.
     pub answer: Answer,
     #[serde(rename = "rules")]
-    pub findings: Vec<Finding>,
+    pub findings: Vec<AdviceReason>,
 }
 
 impl Advice {
     /// Returns the findings that have decided an answer of "no" or "cannot tell". An answer of "yes" has no such findings.
-    pub fn reasons(&self) -> impl Iterator<Item = &Finding> {
+    pub fn reasons(&self) -> impl Iterator<Item = &AdviceReason> {
         self.findings
             .iter()
             .filter(|finding| finding.answer != Answer::Yes && finding.answer == self.answer)

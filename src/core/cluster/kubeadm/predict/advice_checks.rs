@@ -1,6 +1,6 @@
 //! The checks that decide whether the next control plane may join now.
 
-use super::advice::{Advice, Answer, Check, Finding, START_VOTERS_REMEDY};
+use super::advice::{Advice, AdviceReason, Answer, Check, START_VOTERS_REMEDY};
 use super::connection_check::check_connections;
 use super::rules::{self, Rule};
 use super::situation::{ControlPlaneProbe, MemberReply, Situation};
@@ -28,7 +28,7 @@ pub(crate) fn advise(situation: &Situation) -> Advice {
 
 /// Advises whether etcd has the quorum that a join needs. A linearizable member list proves it, because etcd only gives
 /// such a list with a quorum.
-fn check_quorum(situation: &Situation) -> Finding {
+fn check_quorum(situation: &Situation) -> AdviceReason {
     let check = Check {
         name: "quorum",
         rules: &[rules::JOIN_NEEDS_QUORUM],
@@ -58,7 +58,7 @@ fn check_quorum(situation: &Situation) -> Finding {
 }
 
 /// Advises whether enough voters answer for kubeadm's `check-etcd` phase. Alarms are left to [`check_alarms`].
-fn check_health(situation: &Situation) -> Finding {
+fn check_health(situation: &Situation) -> AdviceReason {
     // Depending on its version, kubeadm requires each voter or a majority. If the version is not known, both are possible.
     let possible_requirements = situation.possible_health_checks();
     let voters = VoterHealth::count(situation);
@@ -162,7 +162,7 @@ fn health_rule(check: HealthCheck) -> Rule {
 
 /// Advises whether kubeadm's `check-etcd` phase would pass despite the errors that voters report, which are usually
 /// alarms.
-fn check_alarms(situation: &Situation) -> Finding {
+fn check_alarms(situation: &Situation) -> AdviceReason {
     let check = Check {
         name: "alarms",
         rules: &[rules::ALARM_MAKES_ALL_UNHEALTHY],
@@ -208,7 +208,7 @@ fn remedy_for_status_error(error: &str) -> &'static str {
 }
 
 /// Advises whether etcd has room for another learner; it takes no more than `--max-learners`.
-fn check_learner_limit(situation: &Situation) -> Finding {
+fn check_learner_limit(situation: &Situation) -> AdviceReason {
     let check = Check {
         name: "learner-limit",
         rules: &[rules::LEARNER_LIMIT],

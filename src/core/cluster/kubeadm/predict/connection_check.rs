@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::advice::{Check, Finding, START_VOTERS_REMEDY};
+use super::advice::{AdviceReason, Check, START_VOTERS_REMEDY};
 use super::rules;
 use super::situation::{AnsweringVoter, Situation};
 use joinder_model::event::upstream::etcd::{self, MIN_CONNECTION_AGE};
@@ -12,7 +12,7 @@ use joinder_system::clock::{Stamp, human_duration};
 /// Advises whether etcd would accept a new member now. A voter only does so if it has been connected to enough other voters for 5 s.
 ///
 /// kubeadm may ask any voter, so this needs all voters that answer to agree.
-pub(super) fn check_connections(situation: &Situation) -> Finding {
+pub(super) fn check_connections(situation: &Situation) -> AdviceReason {
     let check = Check {
         name: "connected",
         rules: &[rules::VOTERS_MUST_BE_CONNECTED],
@@ -43,7 +43,7 @@ pub(super) fn check_connections(situation: &Situation) -> Finding {
 
 /// Advises whether etcd would accept a new member now, if its voters do not all give the same answer. A voter accepts
 /// one once it has been connected to enough other voters for 5 s.
-fn advise_without_agreement(check: &Check<'_>, tally: &AcceptanceTally) -> Finding {
+fn advise_without_agreement(check: &Check<'_>, tally: &AcceptanceTally) -> AdviceReason {
     // Without this metric, a voter's connections are unknown.
     if !tally.without_metric.is_empty() {
         let metric = etcd::metric::ACTIVE_PEERS;

@@ -17,7 +17,7 @@ mod situation;
 mod situation_tests;
 mod unpredictable;
 
-pub use advice::{Advice, Answer, Finding};
+pub use advice::{Advice, AdviceReason, Answer};
 pub(crate) use advice_checks::advise;
 pub use prediction::Prediction;
 pub use predictor::predict;

@@ -65,7 +65,7 @@ fn check_joiners(preconditions: &JoinPreconditions) -> Result<(), Unpredictable>
 }
 
 /// How one join ends.
-enum Outcome {
+enum PredictedOutcome {
     Joins(JoinDuration),
     Fails(PredictedFailure),
 }
@@ -123,11 +123,11 @@ impl Predictor {
         let mut first_failure = None;
         for _ in 0..preconditions.joiners {
             match self.predict_one_join(&before_next_join)? {
-                Outcome::Joins(duration) => {
+                PredictedOutcome::Joins(duration) => {
                     success_durations.push(duration);
                     before_next_join.voters += 1;
                 }
-                Outcome::Fails(failure) => {
+                PredictedOutcome::Fails(failure) => {
                     first_failure = Some(failure);
                     break;
                 }
@@ -151,10 +151,10 @@ impl Predictor {
     fn predict_one_join(
         &mut self,
         preconditions: &JoinPreconditions,
-    ) -> Result<Outcome, Unpredictable> {
+    ) -> Result<PredictedOutcome, Unpredictable> {
         match self.predict_until_member_added(preconditions) {
             Ok(health_check_time) => self.predict_member_start(preconditions, health_check_time),
-            Err(failure) => Ok(Outcome::Fails(failure)),
+            Err(failure) => Ok(PredictedOutcome::Fails(failure)),
         }
     }
 
@@ -164,7 +164,7 @@ impl Predictor {
         &mut self,
         preconditions: &JoinPreconditions,
         health_check_time: Duration,
-    ) -> Result<Outcome, Unpredictable> {
+    ) -> Result<PredictedOutcome, Unpredictable> {
         let ExistingMembership::Wiped {
             is_learner,
             followed_leader,
@@ -178,7 +178,9 @@ impl Predictor {
         if !has_followed_current_leader {
             // this leader knows nothing of the old log, so the member starts normally
             self.cite_rules(&[rules::NEW_LEADER_SENDS_WHOLE_LOG]);
-            return Ok(Outcome::Joins(JoinDuration::with_waits(health_check_time)));
+            return Ok(PredictedOutcome::Joins(JoinDuration::with_waits(
+                health_check_time,
+            )));
         }
 
         // This leader assumes that the member still has its old log, which makes the member crash at each start.
@@ -187,7 +189,7 @@ impl Predictor {
             Ok(self.predict_crashing_learner(preconditions, was_in_sync, health_check_time))
         } else {
             let failure = self.predict_crashing_voter(preconditions, health_check_time);
-            Ok(Outcome::Fails(failure))
+            Ok(PredictedOutcome::Fails(failure))
         }
     }
 
@@ -281,18 +283,18 @@ impl Predictor {
         &mut self,
         preconditions: &JoinPreconditions,
         health_check_time: Duration,
-    ) -> Outcome {
+    ) -> PredictedOutcome {
         // A full etcd (NOSPACE) still promotes the member, but takes no writes. The node's API server then cannot store
         // the kubelet's request for a certificate, and kubeadm waits for that certificate until its timeout.
         if preconditions.has_nospace_alarm {
             self.cite_rules(&[rules::KUBELET_NEEDS_LOCAL_API_SERVER]);
             let waits = preconditions.timeouts.tls_bootstrap;
             let failure = PredictedFailure::with_error(kubeadm::NO_CERTIFICATE, waits);
-            return Outcome::Fails(failure.leaving_in_etcd(Residue::Voter));
+            return PredictedOutcome::Fails(failure.leaving_in_etcd(Residue::Voter));
         }
 
         // kubeadm checks the health twice: before it adds the member, and after the promotion
-        Outcome::Joins(JoinDuration::with_waits(health_check_time * 2))
+        PredictedOutcome::Joins(JoinDuration::with_waits(health_check_time * 2))
     }
 
     /// Predicts the rest of a join whose node is still a learner from an earlier join, but has lost its data. The
@@ -303,7 +305,7 @@ impl Predictor {
         preconditions: &JoinPreconditions,
         was_in_sync: bool,
         health_check_time: Duration,
-    ) -> Outcome {
+    ) -> PredictedOutcome {
         // etcd promotes a learner if it had caught up when the leader last heard from it, even if it no longer runs.
         if !was_in_sync {
             self.cite_rules(&[
@@ -313,17 +315,21 @@ impl Predictor {
             // kubeadm retries the promotion until its timeout
             let waits = health_check_time + preconditions.timeouts.etcd_api_call;
             let failure = PredictedFailure::with_error(Refusal::NotInSync.message_part(), waits);
-            return Outcome::Fails(failure.leaving_in_etcd(Residue::NamedLearner));
+            return PredictedOutcome::Fails(failure.leaving_in_etcd(Residue::NamedLearner));
         }
         // The learner is promoted. The other voters keep their quorum and their leader, so the crashes go on.
         if preconditions.voters > 1 {
             self.cite_rules(&[rules::PROMOTION_TRUSTS_LEADERS_MEMORY]);
-            return Outcome::Fails(self.predict_crashing_voter(preconditions, health_check_time));
+            return PredictedOutcome::Fails(
+                self.predict_crashing_voter(preconditions, health_check_time),
+            );
         }
 
         // With only one other voter, the promotion costs the quorum. That forces a new election, which ends the
         // crashes.
-        Outcome::Joins(self.predict_recovery_with_single_voter(preconditions, health_check_time))
+        PredictedOutcome::Joins(
+            self.predict_recovery_with_single_voter(preconditions, health_check_time),
+        )
     }
 
     /// Predicts how long a join takes if etcd has a single voter, and promotes a learner that crashes because it has
