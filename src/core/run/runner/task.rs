@@ -112,7 +112,7 @@ pub(super) async fn run_task(
 /// Runs an `exec` or a `cmd` that has `watchKubeadm`.
 async fn run_watched(task: &Task, context: &mut CaseContext, stop: &Stop) -> Result<(), StepError> {
     let run_step = async |context: &CaseContext, _quorum_lost: &_| {
-        Box::pin(task.step.run(context, &task_context(task, stop))).await
+        task.step.run(context, &task_context(task, stop)).await
     };
     step::watch_command(context, stop, run_step).await?.result
 }
@@ -163,18 +163,17 @@ async fn run_task_in_group(
 
 /// Calls `run_step` within the task's timeout. Meanwhile the task's faults wait for their triggers (they are `armed`),
 /// and afterwards they are undone.
-///
-/// This is not an `async fn`, because one more layer of futures could exceed the compiler's recursion limit.
-fn run_with_faults_and_timeout(
+async fn run_with_faults_and_timeout(
     task: &Task,
     armed: Option<ArmedFaults>,
     fault_manager: &FaultManager,
     task_stop: &Stop,
     run_step: impl AsyncFnOnce(&Stop) -> Result<(), StepError>,
-) -> impl Future<Output = StepWithFaults> {
+) -> StepWithFaults {
     run_with_faults(armed, fault_manager, task_stop, async move |stop| {
         run_with_timeout(task, stop, run_step).await
     })
+    .await
 }
 
 /// Runs the tasks of a group at the same time, and returns their results in their order. The first

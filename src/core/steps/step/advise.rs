@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use async_trait::async_trait;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
@@ -52,6 +53,7 @@ string_enum! {
     }
 }
 
+#[async_trait(?Send)]
 impl RunStep for Advise {
     fn prerequisite(&self) -> Prerequisite {
         Prerequisite::Kubernetes

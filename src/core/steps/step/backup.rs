@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use async_trait::async_trait;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
@@ -33,6 +34,7 @@ pub struct Backup {
     pub via: Option<Selector>,
 }
 
+#[async_trait(?Send)]
 impl RunStep for Backup {
     fn prerequisite(&self) -> Prerequisite {
         Prerequisite::Kubernetes

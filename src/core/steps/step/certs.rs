@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use async_trait::async_trait;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
@@ -39,6 +40,7 @@ pub struct Certs {
     pub nodes: Option<Selector>,
 }
 
+#[async_trait(?Send)]
 impl RunStep for Certs {
     fn prerequisite(&self) -> Prerequisite {
         Prerequisite::Kubernetes

@@ -4,6 +4,7 @@ use std::io;
 use std::path::{PathBuf, absolute};
 use std::time::Duration;
 
+use async_trait::async_trait;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
@@ -58,6 +59,7 @@ pub struct Cmd {
     pub is_wrapped: bool,
 }
 
+#[async_trait(?Send)]
 impl RunStep for Cmd {
     fn prerequisite(&self) -> Prerequisite {
         Prerequisite::Nothing

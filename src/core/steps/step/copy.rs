@@ -4,6 +4,7 @@ use std::ffi::OsStr;
 use std::fmt;
 use std::path::{self, PathBuf};
 
+use async_trait::async_trait;
 use schemars::JsonSchema;
 use serde::Deserialize;
 use tempfile::TempDir;
@@ -112,6 +113,7 @@ impl fmt::Display for Location {
     }
 }
 
+#[async_trait(?Send)]
 impl RunStep for Copy {
     fn describe(&self) -> String {
         format!("copy {} to {}", self.from, self.to)

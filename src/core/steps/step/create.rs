@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use async_trait::async_trait;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
@@ -24,6 +25,7 @@ use joinder_system::stop::Stop;
 #[serde(deny_unknown_fields)]
 pub struct Create {}
 
+#[async_trait(?Send)]
 impl RunStep for Create {
     const CHANGES_NODES: bool = true;
 

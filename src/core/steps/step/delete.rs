@@ -1,5 +1,6 @@
 //! `delete`: removes everything that the run created.
 
+use async_trait::async_trait;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
@@ -23,6 +24,7 @@ use joinder_system::stop::Stop;
 #[serde(deny_unknown_fields)]
 pub struct Delete {}
 
+#[async_trait(?Send)]
 impl RunStep for Delete {
     const CHANGES_NODES: bool = true;
 

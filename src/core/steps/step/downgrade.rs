@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use async_trait::async_trait;
 use schemars::JsonSchema;
 use semver::Version;
 use serde::Deserialize;
@@ -58,6 +59,7 @@ pub struct Downgrade {
     pub cancel: bool,
 }
 
+#[async_trait(?Send)]
 impl RunStep for Downgrade {
     const CHANGES_NODES: bool = true;
 

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use async_trait::async_trait;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
@@ -115,6 +116,7 @@ impl Exec {
     }
 }
 
+#[async_trait(?Send)]
 impl RunStep for Exec {
     fn describe(&self) -> String {
         let command = match &self.command {

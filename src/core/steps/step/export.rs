@@ -2,6 +2,7 @@
 
 use std::path::PathBuf;
 
+use async_trait::async_trait;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
@@ -23,6 +24,7 @@ pub struct Export {
     pub to: Option<PathBuf>,
 }
 
+#[async_trait(?Send)]
 impl RunStep for Export {
     fn describe(&self) -> String {
         match &self.to {

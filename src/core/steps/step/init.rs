@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use async_trait::async_trait;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
@@ -41,6 +42,7 @@ const MEMBER_LIST_TIMEOUT: Duration = Duration::from_secs(5);
 #[serde(deny_unknown_fields)]
 pub struct Init {}
 
+#[async_trait(?Send)]
 impl RunStep for Init {
     const CHANGES_NODES: bool = true;
 

@@ -6,6 +6,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use async_trait::async_trait;
 use futures_util::future::join_all;
 use schemars::JsonSchema;
 use serde::Deserialize;
@@ -57,6 +58,7 @@ pub struct Repair {
     pub keep_unused_learner: bool,
 }
 
+#[async_trait(?Send)]
 impl RunStep for Repair {
     fn prerequisite(&self) -> Prerequisite {
         Prerequisite::Kubernetes

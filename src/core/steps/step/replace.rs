@@ -1,5 +1,6 @@
 //! `replace`: puts a new node in the place of a control plane that is gone for good.
 
+use async_trait::async_trait;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
@@ -31,6 +32,7 @@ pub struct Replace {
     pub nodes: Selector,
 }
 
+#[async_trait(?Send)]
 impl RunStep for Replace {
     const CHANGES_NODES: bool = true;
 

@@ -7,6 +7,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use async_trait::async_trait;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
@@ -114,6 +115,7 @@ impl Reset {
     }
 }
 
+#[async_trait(?Send)]
 impl RunStep for Reset {
     fn prerequisite(&self) -> Prerequisite {
         Prerequisite::Kubernetes

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use async_trait::async_trait;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
@@ -79,6 +80,7 @@ string_enum! {
     }
 }
 
+#[async_trait(?Send)]
 impl RunStep for Restart {
     fn describe(&self) -> String {
         let verb = match self.how {

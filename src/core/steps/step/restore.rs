@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use async_trait::async_trait;
 use bytes::Bytes;
 use schemars::JsonSchema;
 use serde::Deserialize;
@@ -81,6 +82,7 @@ fn default_bump_revision() -> bool {
     true
 }
 
+#[async_trait(?Send)]
 impl RunStep for Restore {
     fn prerequisite(&self) -> Prerequisite {
         Prerequisite::UnmanagedKubernetes

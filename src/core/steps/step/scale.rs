@@ -3,6 +3,7 @@
 use std::cmp::Reverse;
 use std::sync::Arc;
 
+use async_trait::async_trait;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
@@ -57,6 +58,7 @@ impl Scale {
     }
 }
 
+#[async_trait(?Send)]
 impl RunStep for Scale {
     const CHANGES_NODES: bool = true;
 

@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use async_trait::async_trait;
+
 use super::{CaseContext, ImageNeed, PlannedCluster, Prerequisite, Result, StepError};
 use crate::fault::StepActivity;
 use joinder_cluster::Topology;
@@ -10,7 +12,9 @@ use joinder_system::stop::Stop;
 use joinder_system::wait::FOREVER;
 
 /// A step. Its type has the keys that a workflow gives it; `restart.rs` is a good one to copy.
-#[expect(async_fn_in_trait, reason = "only the runner calls it")]
+///
+/// Its futures are boxed, so that they are compiled here, and not again in each crate that awaits them.
+#[async_trait(?Send)]
 pub trait RunStep {
     /// Does it create or remove nodes, or change their version? Then it implements `run_alone` instead of `run`, and cannot be in a `group`.
     const CHANGES_NODES: bool = false;

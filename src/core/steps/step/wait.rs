@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use async_trait::async_trait;
 use futures_util::future::join_all;
 use schemars::JsonSchema;
 use serde::Deserialize;
@@ -96,6 +97,7 @@ impl State {
     }
 }
 
+#[async_trait(?Send)]
 impl RunStep for Wait {
     fn prerequisite(&self) -> Prerequisite {
         match self.what {

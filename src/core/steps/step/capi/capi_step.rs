@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use async_trait::async_trait;
 use schemars::JsonSchema;
 use semver::Version;
 use serde::Deserialize;
@@ -75,6 +76,7 @@ pub struct Capi {
     pub delete: bool,
 }
 
+#[async_trait(?Send)]
 impl RunStep for Capi {
     const CHANGES_NODES: bool = true;
 

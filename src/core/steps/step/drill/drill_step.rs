@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use async_trait::async_trait;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
@@ -33,6 +34,7 @@ pub struct Drill {
     pub require_endpoint: bool,
 }
 
+#[async_trait(?Send)]
 impl RunStep for Drill {
     fn prerequisite(&self) -> Prerequisite {
         Prerequisite::InitializedCluster

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
+use async_trait::async_trait;
 use schemars::JsonSchema;
 use serde::Deserialize;
 use tokio_util::sync::CancellationToken;
@@ -71,6 +72,7 @@ pub struct Install {
     pub optional_roles: Vec<Role>,
 }
 
+#[async_trait(?Send)]
 impl RunStep for Install {
     const CHANGES_NODES: bool = true;
 

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use async_trait::async_trait;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
@@ -92,6 +93,7 @@ string_enum! {
     }
 }
 
+#[async_trait(?Send)]
 impl RunStep for Join {
     fn prerequisite(&self) -> Prerequisite {
         Prerequisite::UnmanagedKubernetes

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use async_trait::async_trait;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
@@ -92,6 +93,7 @@ impl Member {
     }
 }
 
+#[async_trait(?Send)]
 impl RunStep for Member {
     fn prerequisite(&self) -> Prerequisite {
         match self.change {

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use async_trait::async_trait;
 use schemars::JsonSchema;
 use semver::Version;
 use serde::Deserialize;
@@ -73,6 +74,7 @@ pub struct Upgrade {
     pub takes_shortcuts: bool,
 }
 
+#[async_trait(?Send)]
 impl RunStep for Upgrade {
     const CHANGES_NODES: bool = true;
 
