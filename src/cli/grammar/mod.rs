@@ -5,5 +5,4 @@ pub(crate) mod flag_groups;
 pub(crate) mod help;
 pub(crate) mod parse;
 pub(crate) mod pflag;
-pub(crate) mod version_flag;
 pub(crate) mod version_labels;

@@ -2,12 +2,11 @@
 
 use std::ffi::OsString;
 
-use clap::FromArgMatches;
 use clap::error::{ContextKind, ContextValue, ErrorKind};
+use clap::{Arg, Command, FromArgMatches};
 
 use super::commands::Cli;
 use super::flag_groups::ShownFlags;
-use super::version_flag::accept_version_as_flag;
 use super::{help, pflag};
 use joinder_frontend::InvokedAs;
 
@@ -50,4 +49,31 @@ fn suggest_how_to_start(mut error: clap::Error, words: &[OsString]) -> clap::Err
     error.remove(ContextKind::SuggestedSubcommand);
     error.insert(ContextKind::Suggested, ContextValue::StyledStrs(tips));
     error
+}
+
+/// `explore` and `qualify` take the version of Kubernetes as an argument. Like `run`, they also accept it as `--kubernetes`.
+fn accept_version_as_flag(grammar: Command, words: &[OsString]) -> Command {
+    let has_flag = words
+        .iter()
+        .any(|word| word.to_string_lossy().split('=').next() == Some("--kubernetes"));
+    if !has_flag {
+        return grammar;
+    }
+
+    grammar
+        .mut_subcommand("explore", |explore| {
+            explore.mut_args(turn_version_into_flag)
+        })
+        .mut_subcommand("qualify", |qualify| {
+            qualify.mut_args(turn_version_into_flag)
+        })
+}
+
+fn turn_version_into_flag(arg: Arg) -> Arg {
+    let is_version = matches!(arg.get_value_names(), Some([name]) if name == "VERSION");
+    if is_version && arg.is_positional() {
+        arg.long("kubernetes")
+    } else {
+        arg
+    }
 }

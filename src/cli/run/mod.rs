@@ -3,7 +3,6 @@
 pub(crate) mod ignored_flags;
 pub(crate) mod ledger_schedule;
 pub(crate) mod list_cases;
-pub(crate) mod refused_flags;
 pub(crate) mod rerun;
 pub(crate) mod run_args;
 pub(crate) mod run_command;
