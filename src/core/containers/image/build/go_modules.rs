@@ -9,6 +9,7 @@ use std::path::{Path, PathBuf};
 use serde::Deserialize;
 
 use super::component::{Component, STRIP_SYMBOLS};
+use super::coredns;
 use super::embedded::{PAUSE_SOURCES, pinned_module};
 use super::go_mod_file::{UpstreamGoMod, generate_go_mod};
 use crate::image::error::{ImageError, PathContext};
@@ -113,9 +114,13 @@ pub(super) async fn build_component(
 
     let action = format!("build {} {version}", component.name());
     let linker_flags = component.linker_flags(version, &release_date);
-    module
-        .compile(action, &linker_flags, component.packages())
-        .await?;
+    let packages = if component == Component::CoreDns {
+        coredns::write_main_package(&upstream.dir, dir)?;
+        &[coredns::MAIN_PACKAGE]
+    } else {
+        component.packages()
+    };
+    module.compile(action, &linker_flags, packages).await?;
 
     if component == Component::Etcd {
         // Go names a binary after its package, and etcd's main package is called `server`.

@@ -3,6 +3,7 @@
 mod built_image;
 pub(super) mod cache;
 mod component;
+mod coredns;
 mod debian_etcd;
 pub(super) mod derived_images;
 mod embedded;

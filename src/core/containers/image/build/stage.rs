@@ -8,6 +8,7 @@ use std::str::FromStr;
 
 use super::cache::{CacheEntry, cache_key};
 use super::component::Component;
+use super::coredns::OMITTED_PLUGINS;
 use super::embedded::{GO_MOD_TEMPLATE, ModuleFiles, PAUSE_SOURCES, pinned_module};
 use super::rootfs;
 use crate::image::default_versions::DEBIAN_RELEASE;
@@ -306,6 +307,9 @@ fn list_packages_and_binaries(component: Component) -> String {
     let mut items = Vec::new();
     for (&package, binary) in component.packages().iter().zip(component.binaries()) {
         items.extend([package, binary]);
+    }
+    if component == Component::CoreDns {
+        items.extend(OMITTED_PLUGINS);
     }
     items.join(",")
 }
