@@ -90,9 +90,20 @@ install_tool() {
   fi
 }
 
+# The crate etcd-client needs protoc, with its own google/protobuf/*.proto. protox can take its place, and installing that needs no root.
+provide_protoc() {
+  local version=0.10.0 dir
+  if "${PROTOC:-protoc}" -o /dev/null google/protobuf/descriptor.proto 2>/dev/null; then return; fi
+
+  dir=${XDG_CACHE_HOME:-${HOME:-/root}/.cache}/joinder/tools/protox-$version
+  export PROTOC=$dir/bin/protox
+  [ -x "$PROTOC" ] || cargo install --locked --debug --features bin --root "$dir" "protox@$version"
+}
+
 # build_joinder: builds the program; joinder_path says where it is (.cargo/config.toml adds the host's triple, CARGO_TARGET_DIR may too).
 build_joinder() {
   local told=$LOGS/joinder.json
+  provide_protoc
   cargo build --release --locked --message-format=json-render-diagnostics >"$told.new"
   mv "$told.new" "$told"
 }
