@@ -30,11 +30,7 @@ const LAYERS: [(&str, &[&str]); 6] = [
 ];
 
 /// Those that read what cargo puts into their environment.
-const BUILD_SCRIPTS: [&str; 3] = [
-    "cli/build.rs",
-    "core/run/build.rs",
-    "core/system/build_packer.rs",
-];
+const BUILD_SCRIPTS: [&str; 2] = ["cli/build.rs", "core/system/build_packer.rs"];
 
 /// A file with one job stays below this, with its tests. Split a file by its jobs, not by its length.
 const MAX_LINES: usize = 1_200;

@@ -33,6 +33,7 @@ use joinder_kinder::{action, e2e, variant};
 use joinder_pods::{classify_pods_error, run_in_pod};
 use joinder_qualify::{classify_diff_error, classify_qualify_error, qualify};
 use joinder_report::sanitize_for_output;
+use joinder_run::build_info;
 use joinder_system::{process, secret};
 
 /// The threads of the async runtime. joinder mostly waits for other programs, which need the cores more.
@@ -46,6 +47,9 @@ const LOG_LEVELS: [&str; 8] = [
 /// Parses the command line and runs the command.
 pub fn main() -> Exit {
     exit_on_panic();
+    if let Some(commit) = option_env!("JOINDER_COMMIT") {
+        build_info::set_commit(commit);
+    }
     let invoked_as = InvokedAs::detect();
     let words: Vec<OsString> = std::env::args_os().collect();
     if words == [process::WITNESS_NAME] {
@@ -299,7 +303,7 @@ mod tests {
         let test_program = std::env::current_exe().expect("this test");
 
         let output = Command::new(test_program)
-            .args(["--exact", "cli::dispatch::tests::panics", "--ignored"])
+            .args(["--exact", "dispatch::tests::panics", "--ignored"])
             .output()
             .expect("it starts");
 

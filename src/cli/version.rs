@@ -10,7 +10,7 @@ use joinder_frontend::connect::connect_engine;
 use joinder_frontend::stdout::Printout;
 use joinder_frontend::{CommandResult, OutputFormat};
 use joinder_model::event;
-use joinder_run::build_info::COMMIT;
+use joinder_run::build_info;
 use joinder_system::wait::timeout;
 
 /// Such as `x86_64-unknown-linux-gnu`.
@@ -46,7 +46,7 @@ async fn ask_engine() -> Option<EngineInfo> {
 }
 
 fn versions_text(engine: Option<&EngineInfo>) -> String {
-    let commit = match COMMIT {
+    let commit = match build_info::commit() {
         Some(commit) => format!(", commit {commit}"),
         None => String::new(),
     };
@@ -66,7 +66,7 @@ fn versions_text(engine: Option<&EngineInfo>) -> String {
 fn versions_json(engine: Option<&EngineInfo>) -> Value {
     json!({
         "version": VERSION,
-        "commit": COMMIT,
+        "commit": build_info::commit(),
         "target": TARGET,
         "kubernetes": default_versions::KUBERNETES,
         "etcd": default_versions::ETCD,

@@ -1,7 +1,7 @@
 //! Output: lines and a live view for people, commands for CI systems, files for programs, and the summary at the end.
-//! Only this module writes to the terminal.
 //!
-//! `account` says what has failed in a case. `terminal`, `ci`, `html`, `trace` and `issue` turn the state into their formats. `reporter` does so during a run, `rebuild` from a record.
+//! `account` says what has failed in a case. `terminal`, `ci`, `html`, `trace` and `issue` turn the state into their formats.
+//! `reporter` does so during a run, `rebuild` from a record.
 
 mod account;
 mod artifacts;

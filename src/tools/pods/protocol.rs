@@ -18,7 +18,7 @@ pub(super) const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(5);
 /// Returns joinder's version, with its commit if that is known. The user's machine and the pods must have the same
 /// version, because both plan the same workflows.
 pub(super) fn joinder_version() -> String {
-    match joinder_run::build_info::COMMIT {
+    match joinder_run::build_info::commit() {
         Some(commit) => format!("{} ({commit})", env!("CARGO_PKG_VERSION")),
         None => env!("CARGO_PKG_VERSION").to_owned(),
     }

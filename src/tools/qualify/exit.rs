@@ -1,4 +1,4 @@
-//! The exit code of each error of `qualify`. That of a comparison's result follows from its conclusions, in `comparison.rs`.
+//! The exit code of each error of `qualify`. For that of a comparison's result, see `exit_code` in `command/qualify_args.rs`.
 
 use crate::{DiffError, QualifyError};
 use joinder_frontend::Exit;

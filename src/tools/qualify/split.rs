@@ -145,7 +145,7 @@ mod tests {
 
     #[test]
     fn the_guide_has_the_largest_speed_up_that_the_recorded_durations_give() {
-        let guide = std::fs::read_to_string("docs/guides/many-clusters.md").expect("the guide");
+        let guide = include_str!("../../../docs/guides/many-clusters.md");
         let total = expected_time(&parts(1)[0]);
 
         let longest = parts(50).iter().map(|tests| expected_time(tests)).max();

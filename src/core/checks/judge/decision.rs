@@ -58,7 +58,8 @@ pub struct Decision {
 }
 
 /// A case fails by the first of these: a failed task, a failed fault, a violated invariant, damage, or a task that passed although the
-/// workflow lists it as a known bug. It is only inconclusive if overload explains all of its failures.
+/// workflow lists it as a known bug. It is inconclusive instead if overload explains all of its failures, or if nothing has failed but a
+/// task, a fault or a check is inconclusive.
 pub(super) fn decide_case(mut verdicts: Vec<ClusterVerdict>, case: Circumstances<'_>) -> Decision {
     let Circumstances {
         plan, facts, state, ..

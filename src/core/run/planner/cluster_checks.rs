@@ -263,7 +263,7 @@ fn check_mounts(settings: &NodeSettings, path: &KeyPath, findings: &mut Findings
 }
 
 /// Whether the mount has the form `FROM:TO` or `FROM:TO:OPTIONS`, where `TO` is an absolute path.
-pub fn is_valid_mount(mount: &str) -> bool {
+pub(crate) fn is_valid_mount(mount: &str) -> bool {
     let parts: Vec<&str> = mount.split(':').collect();
     match parts[..] {
         [from, to] | [from, to, _] => !from.is_empty() && to.starts_with('/'),

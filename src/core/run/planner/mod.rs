@@ -26,7 +26,7 @@ mod upgrades;
 mod wrapped_command;
 
 pub use case_planner::Workflow;
-pub use cluster_checks::is_valid_mount;
+pub(crate) use cluster_checks::is_valid_mount;
 pub use cluster_planner::{
     ClusterError, ClusterInputs, ClusterPlan, plan_cluster, set_pod_subnets,
 };

@@ -49,7 +49,7 @@ impl Recording {
             format: event::EVENT_FORMAT,
             run_id: run_id.to_owned(),
             joinder_version: env!("CARGO_PKG_VERSION").into(),
-            commit: crate::build_info::COMMIT.map(str::to_owned),
+            commit: crate::build_info::commit().map(str::to_owned),
             engine,
         });
         Self {

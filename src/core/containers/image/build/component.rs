@@ -72,7 +72,7 @@ impl Component {
                 "go.etcd.io/etcd/etcdutl/v3",
                 "go.etcd.io/etcd/server/v3",
             ],
-            // The main package of CoreDNS is the root of its module.
+            // Its own main package, in whose place `coredns.rs` writes one with fewer plugins.
             Self::CoreDns => self.modules(),
             Self::Crictl => &["sigs.k8s.io/cri-tools/cmd/crictl"],
             Self::Containerd => &[

@@ -10,6 +10,7 @@ use flate2::read::GzDecoder;
 use serde_json::json;
 
 use super::Replay;
+use super::record_fixture::REPOSITORY;
 use joinder_checks::judge::TaskFacts;
 use joinder_model::event::{Event, EventRecord, MemberMilestone, NodeChange, Verdict};
 use joinder_system::clock::Stamp;
@@ -47,7 +48,7 @@ struct Victim {
 
 impl Record {
     fn read(name: &str) -> Self {
-        let file = File::open(format!("tests/data/{name}.jsonl.gz")).expect("opened");
+        let file = File::open(format!("{REPOSITORY}/tests/data/{name}.jsonl.gz")).expect("opened");
         let text = read_to_string(GzDecoder::new(file)).expect("read");
         let events = text.lines().map(serde_json::from_str);
         Self(events.collect::<Result<_, _>>().expect("events"))

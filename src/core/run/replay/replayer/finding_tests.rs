@@ -7,6 +7,7 @@ use fastrand::Rng;
 use serde_json::{Value, json};
 
 use super::Replay;
+use super::record_fixture::REPOSITORY;
 use super::record_fixture::Record;
 use joinder_model::event::{Finding, Judgement, Ruling, Verdict};
 
@@ -25,7 +26,7 @@ fn list_failed_findings(record: Record) -> Vec<(Judgement, Finding)> {
 
 /// Calls `check` with each finding that fails a record of a workflow. Each record has its own seed.
 fn for_each_finding(check: impl Fn(&str, &Record, &Judgement, &Finding, &mut Rng)) {
-    let files = fs::read_dir("tests/data/accounts").expect("the records");
+    let files = fs::read_dir(format!("{REPOSITORY}/tests/data/accounts")).expect("the records");
     let mut paths: Vec<_> = files.map(|file| file.expect("a file").path()).collect();
     paths.sort();
 

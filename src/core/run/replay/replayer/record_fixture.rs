@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::read_to_string;
+use std::path::Path;
 
 use fastrand::Rng;
 use flate2::read::GzDecoder;
@@ -17,6 +18,8 @@ const TIMEOUTS: [&str; 2] = [
     "error execution phase etcd-join: timeout waiting for etcd cluster to be available",
 ];
 
+pub(super) const REPOSITORY: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../..");
+
 #[derive(Clone)]
 pub(super) struct Record(pub(super) Vec<Value>);
 
@@ -26,7 +29,7 @@ impl Record {
     }
 
     pub(super) fn read_file(path: &str) -> Self {
-        let file = File::open(path).expect("opened");
+        let file = File::open(Path::new(REPOSITORY).join(path)).expect("opened");
         let text = read_to_string(GzDecoder::new(file)).expect("read");
         let events = text.lines().map(serde_json::from_str);
         Self(events.collect::<Result<_, _>>().expect("events"))
