@@ -56,6 +56,7 @@ impl Check {
             return None;
         }
 
+        self.open_violations.retain(|open| !violation.updates(open));
         let verdict = InvariantVerdict::from_violation(violation, record.time, context);
         if verdict.judgement.verdict == Verdict::Inconclusive {
             self.doubt.get_or_insert(verdict);
