@@ -140,7 +140,12 @@ async fn read_rotation(drill: &DrilledCluster<'_>, node: &Node) -> Result<Option
 /// What the cluster's configuration turns off is off on all nodes.
 async fn require_no_rotation_on_any_node(drill: &DrilledCluster<'_>) -> Result<()> {
     for other in &drill.control_planes {
-        if read_rotation(drill, other).await? == Some(true) {
+        let read = async || Ok(read_rotation(drill, other).await?.ok_or("no response")?);
+        let problem = format!(
+            "the kubelet of {} does not show its configuration",
+            other.name
+        );
+        if drill.wait_for(&problem, GRANT_TIMEOUT, read).await? {
             return Err(StepError::Failed(format!(
                 "its kubelet will not request a new client certificate\n\
                  its rotation is turned off, but that of {} is on",
