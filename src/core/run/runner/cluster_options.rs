@@ -396,7 +396,6 @@ pub fn parse_patience(text: &str) -> anyhow::Result<u32> {
 }
 
 /// Parses a path. Unlike clap's own parser, this also accepts an empty one.
-#[expect(clippy::unnecessary_wraps, reason = "as clap wants it")]
 pub fn parse_path(text: &str) -> Result<PathBuf, Infallible> {
     Ok(text.into())
 }
